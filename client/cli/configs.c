@@ -3,8 +3,8 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/old_copies.h"
 #include "client/cli/core/print.h"
-#include "client/cli/core/retention_warning.h"
 #include "client/cli/core/table.h"
+#include "client/cli/ops/cli_plans.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -196,7 +196,6 @@ static int alter(struct configs *configs, int op)
     struct pst_resource resource = resource_of(configs);
     struct pst_config_change changes[CHANGES_MAX];
     struct pst_resource_changes all = {.type = resource.type, .name = resource.name, .changes = changes};
-    struct pst_error error;
     char numbers[CHANGES_MAX][UNITS_TEXT_BYTES];
     const char *kind = configs->topic != NULL ? "topic" : configs->group != NULL ? "group" : "broker";
     int code = read_config_changes(configs, op, changes, numbers);
@@ -206,18 +205,9 @@ static int alter(struct configs *configs, int op)
     if (code != CLI_OK)
         return code;
     all.change_count = (size_t)configs->cli.argc - 1;
-    if (warn_of_deleting_settings(&configs->cli, &all) && !configs->cli.execute && !configs->cli.dry_run) {
-        cli_error(&configs->cli, "nothing was changed: add --execute to apply this disk limit");
+    if (!cli_change_settings(&configs->cli, &all, configs->cli.dry_run ? SETTINGS_VALIDATE : SETTINGS_CHANGE,
+                             resource_label(configs)))
         return CLI_FAILED;
-    }
-    if (pst_alter_configs(configs->cli.client, &all, 1, configs->cli.dry_run, CLI_TIMEOUT_MS, &error) != 0) {
-        cli_report_error(&configs->cli, "alter", &error);
-        return CLI_FAILED;
-    }
-    if (all.outcome.code != 0) {
-        cli_report_code(&configs->cli, all.outcome.code, all.outcome.text, "%s", resource_label(configs));
-        return CLI_FAILED;
-    }
     if (configs->cli.validate_only)
         cli_print_done(&configs->cli, "valid for", kind, resource_label(configs));
     else

@@ -6,6 +6,8 @@ message DescribeConfigsRequest request 32 0-4 flexible 4+ {
     }
     IncludeSynonyms bool 1+ default false
     IncludeDocumentation bool 3+ default false
+    # A Penstock extension. Other brokers ignore it.
+    WantsFallbacks bool 4+ tag 1000 ignorable # the synonyms go on to the default, also through options in other units
 }
 
 message DescribeConfigsResponse response 32 0-4 flexible 4+ {

@@ -35,6 +35,8 @@ LAYERS = {
     "protocol/settings": "a client's settings, and the TLS context and credentials that they describe",
     "protocol/ops": "how the operations that both programs share send their requests",
     "protocol/ops/scheduled": "the headers of scheduled records; how they are listed and changed",
+    "protocol/ops/records": "counts records; plans the deletion of records and topics",
+    "protocol/ops/settings": "plans a change of settings, with the records that it deletes",
     "protocol/ops/growth": "whether a topic may get more partitions",
     "protocol/ops/health": "judges a cluster's brokers and partitions",
     "protocol/ops/transactions": "lists, describes and aborts transactions",

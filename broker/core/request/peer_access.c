@@ -9,6 +9,7 @@
 #include "protocol/message_names.h"
 
 #include "msg/consumer_group_describe.h"
+#include "msg/describe_configs.h"
 #include "msg/describe_log_dirs.h"
 #include "msg/list_offsets.h"
 #include "msg/share_acknowledge.h"
@@ -39,6 +40,7 @@ static const struct access_fields {
     {API_LIST_GROUPS, .listed = "groupId"},
     {API_DELETE_RECORDS, .subjects = "name", .is_change = true},
     {API_INIT_PRODUCER_ID, .subjects = "transactionalId"}, /* the caller logs the abort */
+    {API_DESCRIBE_CONFIGS},                                /* see may_describe_brokers */
     {API_ALTER_REPLICA_LOG_DIRS, .is_change = true},
     {API_DESCRIBE_LOG_DIRS, .subjects = "topic"},
     {API_DELETE_GROUPS, .subjects = "groupsNames", .is_change = true},
@@ -157,6 +159,15 @@ static bool may_describe_backlogs(const struct peer_access *access, const void *
                                  &list_offsets_request_schema, request, "name");
 }
 
+/* This broker can describe all other resources itself. */
+static bool may_describe_brokers(const struct peer_access *access,
+                                 const struct describe_configs_request *request)
+{
+    return request->resources_count == 1 && request->resources->resource_type == METADATA_RESOURCE_BROKER &&
+           has_permission_on(&(struct permission){access, ACL_DESCRIBE_CONFIGS, ACL_CLUSTER},
+                             ACL_CLUSTER_NAME);
+}
+
 static bool is_request_permitted(const struct peer_access *access, const struct access_fields *fields,
                                  const void *request, struct str subject)
 {
@@ -165,6 +176,8 @@ static bool is_request_permitted(const struct peer_access *access, const struct 
 
     if (fields->version_of_ids != 0 && access->version >= fields->version_of_ids)
         return false;
+    if (access->api_key == API_DESCRIBE_CONFIGS)
+        return may_describe_brokers(access, request);
     if (needed.resource == ACL_CLUSTER) {
         if (has_permission_on(&needed, ACL_CLUSTER_NAME))
             return true;

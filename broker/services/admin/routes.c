@@ -9,6 +9,7 @@
 #include "broker/services/admin/metrics/metrics.h"
 #include "broker/services/admin/rest/api_cluster.h"
 #include "broker/services/admin/rest/api_connections.h"
+#include "broker/services/admin/rest/api_deletions.h"
 #include "broker/services/admin/rest/api_errors.h"
 #include "broker/services/admin/rest/api_groups.h"
 #include "broker/services/admin/rest/api_losses.h"
@@ -52,7 +53,9 @@ static const struct http_route routes[] = {
      "find, internal, fold_queues, sort, limit, after", HTTP_NO_RECORDS},
     {HTTP_POST, "/api/v1/topics", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_post_topic, "", HTTP_NO_RECORDS},
     {HTTP_GET, "/api/v1/topics/{}", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_topic, "", HTTP_NO_RECORDS},
-    {HTTP_DELETE, "/api/v1/topics/{}", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_delete_topic, "",
+    {HTTP_DELETE, "/api/v1/topics/{}", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_delete_topic, "digest",
+     HTTP_NO_RECORDS},
+    {HTTP_GET, "/api/v1/topics/{}/deletion", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_topic_deletion, "",
      HTTP_NO_RECORDS},
     {HTTP_GET, "/api/v1/topics/{}/partitions", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_partitions,
      "limit, after", HTTP_NO_RECORDS},

@@ -4,8 +4,8 @@
 #include "client/cli/core/name_list.h"
 #include "client/cli/core/offline.h"
 #include "client/cli/core/print.h"
-#include "client/cli/core/retention_warning.h"
 #include "client/cli/core/topic_settings.h"
+#include "client/cli/ops/cli_plans.h"
 #include "common/os/secret_arguments.h"
 #include "common/text/units.h"
 #include "protocol/error_codes.h"
@@ -91,17 +91,8 @@ static void warn_of_overriding_topics(const struct cli *cli, const struct pst_re
 static int change_cluster_defaults(const struct cli *cli, const struct pst_resource_configs *old,
                                    struct pst_resource_changes *resource, bool execute)
 {
-    struct pst_error error;
-
-    warn_of_deleting_settings(cli, resource);
-    if (pst_alter_configs(cli->client, resource, 1, !execute, CLI_TIMEOUT_MS, &error) != 0) {
-        cli_report_error(cli, "defaults", &error);
+    if (!cli_change_settings(cli, resource, execute ? SETTINGS_CHANGE : SETTINGS_VALIDATE, "defaults"))
         return CLI_FAILED;
-    }
-    if (resource->outcome.code != 0) {
-        cli_report_code(cli, resource->outcome.code, resource->outcome.text, "defaults");
-        return CLI_FAILED;
-    }
     for (size_t i = 0; i < resource->change_count; i++)
         print_cluster_default(cli, resource->changes[i].name,
                               topic_settings_find(old, resource->changes[i].name), &resource->changes[i]);

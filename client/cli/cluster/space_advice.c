@@ -2,8 +2,8 @@
 
 #include "client/admin/admin_configs.h"
 #include "client/cli/core/print.h"
-#include "client/cli/core/record_counts.h"
 #include "client/cli/core/topic_settings.h"
+#include "client/cli/ops/cli_plans.h"
 #include "client/cli/ops/cli_sender.h"
 #include "protocol/access/topic_name.h"
 #include "protocol/mirror_setting.h"
@@ -82,7 +82,7 @@ static bool queue_needs_purge(const struct cli *cli, const char *queue)
     struct cli_sender sender = cli_sender_of(cli, ADVICE_WAIT_MS);
     struct queue_client client = {&sender.base, arena_new(ADVICE_ARENA_BYTES), ADVICE_WAIT_MS};
     const struct str name = str_of(queue);
-    int64_t stored = records_count(cli, queue, NULL, NULL);
+    int64_t stored = cli_count_records(cli, queue, -1);
     struct queue_description found;
     struct queue_status status;
     bool deletes_finished = client.arena != NULL && queue_describe(&client, name, &found) &&

@@ -1,8 +1,10 @@
 /* The dry run of a command that reads as a group. */
 #include "client/cli/consume/consume.h"
 
-#include "client/cli/core/record_counts.h"
+#include "client/admin/admin_offsets.h"
 #include "common/minmax.h"
+#include "protocol/groups/offset_gaps.h"
+#include "protocol/ops/records/ranges.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -31,25 +33,25 @@ static int64_t count_uncommitted_records(const struct cli *cli, const char *grou
 {
     const char *reset = pst_config_get(cli->config, "auto.offset.reset");
     const struct pst_group_offsets *found = NULL;
-    struct pst_error error;
-    struct record_range *range =
-        record_ranges_list(cli, name.topic, name.partition, 1, -1, CLI_TIMEOUT_MS, &error);
+    struct pst_offset_query range[] = {{name.topic, name.partition, PST_TIME_EARLIEST},
+                                       {name.topic, name.partition, PST_TIME_LATEST}};
+    struct offset_gaps gaps[2];
     struct pst_offset_query end = {
         .topic = name.topic, .partition = name.partition, .timestamp_ms = PST_TIME_LATEST};
     int64_t count;
 
-    if (range == NULL || range->code != 0 ||
+    if (admin_list_uncommitted_offsets(cli->client, range, 2, CLI_TIMEOUT_MS, gaps, NULL) != 0 ||
+        range[0].outcome.code != 0 || range[1].outcome.code != 0 ||
         pst_list_offsets(cli->client, &end, 1, CLI_TIMEOUT_MS, NULL) != 0 || end.outcome.code != 0 ||
         pst_group_offsets(cli->client, group, &name, 1, CLI_TIMEOUT_MS, &found, NULL) != 0 ||
         found->count != 1 || found->offsets->code != 0)
         count = RECORDS_UNKNOWN;
-    else if (found->offsets->offset >= range->start && found->offsets->offset <= range->end)
-        count = offset_gaps_count_records(&range->gaps, found->offsets->offset, end.offset);
+    else if (found->offsets->offset >= range[0].offset && found->offsets->offset <= range[1].offset)
+        count = offset_gaps_count_records(&gaps[1], found->offsets->offset, end.offset);
     else if (strcmp(reset, "earliest") == 0)
-        count = offset_gaps_count_records(&range->gaps, range->start, end.offset);
+        count = offset_gaps_count_records(&gaps[1], range[0].offset, end.offset);
     else
         count = strcmp(reset, "latest") == 0 ? 0 : RECORDS_UNKNOWN;
-    free(range);
     pst_result_free(found);
     return count;
 }

@@ -22,16 +22,6 @@ void offline_find_metadata(const char *log_dirs, char ret[PATH_MAX]);
 /* Returns true if a broker has used the directory as its metadata.log.dir, but never as one of log.dirs. */
 bool offline_has_only_metadata(const char *dir);
 
-/* A topic setting whose change can remove records.  The strings are static. */
-struct removing_setting {
-    const char *name;
-    const char *initial; /* the value if neither the topic nor the broker sets one */
-    bool (*keeps_fewer_records)(struct str name, struct str old, struct str value);
-};
-
-/* `key` is the setting's name, or that of the broker option with its default.  Returns false for all other
- * keys. */
-bool removing_setting_find(const char *key, struct removing_setting *ret);
 /* Returns the static name of the topic setting whose default is this broker option, or NULL. */
 const char *topic_setting_of_option(const char *key);
 

@@ -4,8 +4,7 @@
 #include "client/cli/core/linked_topics.h"
 #include "client/cli/core/old_copies.h"
 #include "client/cli/core/print.h"
-#include "client/cli/core/record_counts.h"
-#include "client/cli/core/retention_warning.h"
+#include "client/cli/ops/cli_plans.h"
 #include "client/cli/ops/cli_sender.h"
 #include "client/cli/ops/queue_losses.h"
 #include "common/list.h"
@@ -222,7 +221,7 @@ static size_t warn_of_planned_settings(const struct apply_command *command, cons
             deletes ? NULL : terminated_text(command, at->item->value)};
     }
     if (apply_items_find_topic(&command->found, first->item->topic) != NULL)
-        warn_of_deleting_settings(&command->cli, &topic);
+        cli_change_settings(&command->cli, &topic, SETTINGS_WARN, topic.name);
     return topic.change_count;
 }
 
@@ -232,7 +231,7 @@ static void warn_of_planned_deletion(const struct apply_command *command, const 
     const char *name = terminated_text(command, item->topic),
                *unit = item->kind == APPLY_QUEUE ? "job" : "record";
     int64_t count = item->kind == APPLY_QUEUE ? queue_count_jobs(cli, item->topic, true)
-                                              : records_count(cli, name, NULL, NULL);
+                                              : cli_count_records(cli, name, -1);
 
     if (count < 0)
         cli_error(cli, "warning: the plan deletes %s with an unknown number of %ss", name, unit);

@@ -32,7 +32,8 @@ static enum kafka_error send_through_library(struct request_sender *base,
         .version_max = outgoing->version,
         .request = outgoing->request,
         .deadline_us = call_deadline_us(client, sender->timeout_ms),
-        .is_sent_once = outgoing->broker != TO_CONTROLLER && api->key != API_DESCRIBE_LOG_DIRS};
+        .is_sent_once =
+            !sender->repeats_all && outgoing->broker != TO_CONTROLLER && api->key != API_DESCRIBE_LOG_DIRS};
     struct reply *reply = arena_alloc_zero(outgoing->arena, sizeof *reply);
     struct pst_error error;
 

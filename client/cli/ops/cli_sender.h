@@ -10,6 +10,7 @@ struct cli_sender {
     const struct cli *cli;     /* must be connected before the first request */
     struct pst_client *client; /* unless NULL, it takes the place of the command's client */
     int64_t timeout_ms;        /* for one request */
+    bool repeats_all;          /* the operation's requests may all be repeated until the timeout */
     struct pst_error error;    /* of the last request without a response */
 };
 

@@ -1,6 +1,6 @@
 #include "client/cli/ops/queue_losses.h"
 
-#include "client/cli/core/record_counts.h"
+#include "client/cli/ops/cli_plans.h"
 #include "client/cli/ops/cli_sender.h"
 #include "protocol/ops/queue/queue.h"
 #include "protocol/ops/queue/status.h"
@@ -37,8 +37,7 @@ static void warn_of_shorter_rule(const struct cli *cli, struct str queue, const 
 
     if (old_ms >= 0 && new_ms >= old_ms)
         return;
-    count = records_count(cli, queue_topic_name(queue, row->topic, topic).at,
-                          &(struct record_limits){.age_ms = new_ms, .bytes = -1}, NULL);
+    count = cli_count_records(cli, queue_topic_name(queue, row->topic, topic).at, new_ms);
     if (count == 0)
         return;
     if (count > 0)

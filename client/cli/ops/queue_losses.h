@@ -9,7 +9,7 @@
 /* Counts the ready and delayed jobs, and with `counts_all` also the running and dead ones.  Returns -1 if
  * unknown. */
 int64_t queue_count_jobs(const struct cli *cli, struct str queue, bool counts_all);
-/* Warns like retention_warning.h if the rules shorten one of an existing queue's retentions.  Call it before
+/* Warns on standard error if the rules shorten one of an existing queue's retentions.  Call it before
  * the change. */
 void warn_of_deleting_rules(const struct cli *cli, struct str queue, const struct queue_rules *rules);
 

@@ -7,12 +7,13 @@
 #include "client/cli/topics/topics_describe.h"
 
 #include "client/cli/core/queue_warnings.h"
-#include "client/cli/core/record_counts.h"
+#include "client/cli/ops/cli_plans.h"
 #include "client/cli/ops/cli_sender.h"
 #include "client/cli/topics/topics_list.h"
 #include "protocol/error_codes.h"
 #include "protocol/error_texts.h"
 #include "protocol/ops/growth/growth.h"
+#include "protocol/ops/records/deletion.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -168,21 +169,27 @@ static int create(void *arg)
 static int preview_topic_deletions(const struct topics *topics)
 {
     const struct cli *cli = &topics->cli;
+    struct cli_planner planner;
     int code = CLI_OK;
 
+    if (!cli_planner_init(&planner, cli, CLI_CONNECT_MS))
+        return CLI_FAILED;
     for (int i = 1; i < cli->argc; i++) {
-        struct pst_outcome outcome = {0};
-        int64_t count = records_count(cli, cli->argv[i], NULL, &outcome.code);
+        struct topic_deletion plan;
+        struct pst_outcome outcome = {topic_deletion_plan(&planner.client, str_of(cli->argv[i]), &plan)};
 
+        for (size_t k = 0; k < plan.warning_count; k++)
+            cli_error(cli, "warning: %s", plan.warnings[k]);
         warn_of_queue_part(cli, cli->argv[i]);
         snprintf(outcome.text, sizeof outcome.text, "%s", pst_err_text(outcome.code));
         if (outcome.code == 0)
-            cli_print_preview(cli, "delete", "topic", cli->argv[i], count, "records");
+            cli_print_preview(cli, "delete", "topic", cli->argv[i], plan.record_count, "records");
         else
             code |=
                 report_topic_outcome(topics, "delete", "deleted", cli->argv[i], &outcome,
                                      topics->if_exists && outcome.code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
     }
+    arena_free(planner.client.arena);
     return code;
 }
 

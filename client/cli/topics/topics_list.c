@@ -4,11 +4,11 @@
 #include "client/admin/admin_configs.h"
 #include "client/cli/cluster/partition_figures.h"
 #include "client/cli/core/print.h"
-#include "client/cli/core/record_counts.h"
 #include "client/cli/core/table.h"
 #include "client/cli/core/topic_settings.h"
 #include "common/array_length.h"
 #include "common/minmax.h"
+#include "protocol/ops/records/ranges.h"
 
 #define TOPICS_PER_REQUEST 250u
 

@@ -89,7 +89,7 @@ def settings_are_planned_and_then_changed():
     assert setting("penstock.ttl.ms")["default"] == "-1"
     status, planned = broker.ask("PATCH", "/topics/t/settings", plan)
     assert status == 200 and planned["settings"][0]["value"] == "1000" and planned["settings"][0]["source"] == "topic"
-    assert planned["warnings"] == ["deletes about 2.7 MB at once"], planned["warnings"]
+    assert planned["warnings"] == ["retention.ms=1000 lets the next cleanup delete about 3 records of t: that is all of them"], planned["warnings"]
     assert setting("retention.ms") == before  # it was only a dry run
     status, done = broker.ask("PATCH", "/topics/t/settings", dict(plan, execute=True))
     assert status == 200 and done["settings"] == [setting("retention.ms")], done
@@ -112,7 +112,8 @@ def settings_are_planned_and_then_changed():
     assert (ours["value"], ours["source"], ours["dynamic"]) == ("1", "default", not ours["read_only"])
     assert setting("log.retention.hours", "/settings")["source"] == "file"
     assert client.create_topic("own", 1, [("retention.ms", "-1")])[0] == 0 and client.produce("own", batch([b"v" * 900000], 1))[0] == 0
-    assert broker.ask("PATCH", "/settings", {"set": {"log.retention.ms": "1000"}})[1]["warnings"] == ["deletes about 2.7 MB at once"]
+    assert broker.ask("PATCH", "/settings", {"set": {"log.retention.ms": "1000"}})[1]["warnings"] == [
+        "log.retention.ms=1000 lets the next cleanup delete about 3 records of t: that is all of them"]
     change = {"set": {"log.retention.ms": "5000000"}, "execute": True}
     status, done = broker.ask("PATCH", "/settings", change)
     assert status == 200 and done["settings"][0]["source"] == "dynamic", done

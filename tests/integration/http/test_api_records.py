@@ -160,7 +160,7 @@ def a_produced_record_is_shown_unchanged():
     assert broker.ask("POST", "/topics/t/records", {"partition": 5})[1]["code"] == "UNKNOWN_TOPIC_OR_PARTITION"
     for body in ({"value": "x"}, {"value": {"text": 1}}, {"value": {"base64": "?"}}, {"headers": [{}]}, {"colour": 1}, []):
         assert broker.ask("POST", "/topics/t/records", body)[0] == 400, body
-    assert broker.ask("DELETE", "/topics/t/records", {"before": {"0": 1}}) == (200, {"partitions": [{"partition": 0, "start": 1}]})
+    assert broker.ask("DELETE", "/topics/t/records", {"before": {"0": 1}}) == (200, {"records": 1, "partitions": [{"partition": 0, "start": 1}]})
     assert "deleted" in broker.ask("GET", "/topics/t/records/0/0")[1]["detail"]
     assert broker.ask("DELETE", "/topics/t/records", {"before": {"0": 99}})[0] == 422
     assert broker.ask("DELETE", "/topics/t/records", {})[0] == 400

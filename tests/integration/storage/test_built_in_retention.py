@@ -58,7 +58,7 @@ def a_week_that_is_set_goes_by_the_timestamps() -> None:
         create(broker.client(), topic)
         write_aged(broker, topic, 10)
         assert start_after_retention(broker, topic) == 0
-        assert "deletes about" in broker.ask("PATCH", "/topics/%s/settings" % topic, {"set": {"retention.ms": str(7 * DAY_MS)}})[1]["warnings"][0]
+        assert "delete about 1 record" in broker.ask("PATCH", "/topics/%s/settings" % topic, {"set": {"retention.ms": str(7 * DAY_MS)}})[1]["warnings"][0]
         assert "delete about 1 record of " + topic in warnings_of(broker, "configs", "set", *resource, key + "=7d")
         assert start_after_retention(broker, topic) == 1
     broker.cli("configs", "delete", "-n", "default", "log.retention.ms")

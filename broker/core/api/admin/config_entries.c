@@ -2,6 +2,7 @@
 
 #include "protocol/link_entry.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #define VALUE_BYTES_MAX 65536
@@ -84,10 +85,22 @@ static void add_synonym(config_entry *entry, struct str name, struct str value, 
     entry->synonyms[entry->synonyms_count++].source = source;
 }
 
+static struct str effective_value(const struct config_sources *sources, const struct option_row *row)
+{
+    const struct broker_options *options = sources->call->env->options;
+
+    return options_fallback(row) == NULL
+               ? value_in(sources, options, row)
+               : str_of(arena_printf(sources->call->arena, "%" PRId64, options_number(options, row)));
+}
+
 /* Adds every source that sets the option, most specific first, and then does the same for its fallbacks. */
 static void add_option_synonyms(const struct config_sources *sources, const struct option_row *row,
                                 config_entry *entry)
 {
+    const struct option_row *finest = row;
+    int32_t own_count = entry->synonyms_count;
+
     for (; row != NULL; row = options_fallback(row)) {
         struct str key = str_of(row->key);
 
@@ -97,7 +110,10 @@ static void add_option_synonyms(const struct config_sources *sources, const stru
         if (options_is_set(sources->call->env->file_options, row))
             add_synonym(entry, key, value_in(sources, sources->call->env->file_options, row),
                         SOURCE_STATIC_BROKER);
-        if (has_default(row))
+        if (has_default(row) && sources->fallbacks &&
+            entry->synonyms_count == own_count) /* see kept_defaults.h */
+            add_synonym(entry, str_of(finest->key), effective_value(sources, finest), SOURCE_DEFAULT);
+        else if (has_default(row))
             add_synonym(entry, key, default_of(sources, row), SOURCE_DEFAULT);
     }
 }
@@ -176,9 +192,9 @@ bool config_entry_of_row(const struct config_sources *sources, const struct conf
         ret->config_source = option != NULL ? option_source(sources, option) : SOURCE_DEFAULT;
     if (sources->synonyms && !str_is_null(stored))
         add_synonym(ret, ret->name, ret->value, ret->config_source);
-    if (sources->synonyms && lists_own_default(row))
+    if (sources->synonyms && (lists_own_default(row) || (sources->fallbacks && option == NULL)))
         add_synonym(ret, ret->name, str_of(row->initial), SOURCE_DEFAULT);
-    if (sources->synonyms && option != NULL && has_value(sources, option))
+    if (sources->synonyms && option != NULL && (sources->fallbacks || has_value(sources, option)))
         add_option_synonyms(sources, option, ret);
     return finish_entry(sources, ret) && !str_is_null(ret->value);
 }
@@ -275,9 +291,9 @@ bool config_entry_of_option(const struct config_sources *sources, const struct o
         ret->value = value_in(sources, sources->call->env->options, row);
         if (str_is_null(ret->value))
             return false;
-        if (sources->synonyms)
-            add_option_synonyms(sources, row, ret);
     }
+    if (sources->synonyms && (sources->fallbacks || has_value(sources, row)))
+        add_option_synonyms(sources, row, ret);
     if (is_value_hidden(sources, row, row->key))
         hide_value(ret);
     return finish_entry(sources, ret);

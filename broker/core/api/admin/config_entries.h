@@ -41,6 +41,7 @@ struct config_sources {
     /* scratch space for one entry's synonyms; NULL if memory ran out */
     struct describe_configs_response_synonym *room;
     bool synonyms;
+    bool fallbacks; /* WantsFallbacks */
     bool documentation;
     struct link_ends links; /* read when the request first asks for them */
 };

@@ -341,6 +341,7 @@ void api_handle_describe_configs(struct call *call)
     description->image = image;
     config_sources_init(&description->sources, call, image);
     description->sources.synonyms = request->include_synonyms;
+    description->sources.fallbacks = request->wants_fallbacks;
     description->sources.documentation = request->include_documentation;
     message_init(&describe_configs_response_schema, &description->response);
     description->response.results = results;

@@ -1,4 +1,4 @@
-/* Produces a record, and deletes records, over HTTP. */
+/* Produces a record over HTTP. */
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/replication/internal_producer.h"
@@ -18,15 +18,12 @@
 #include "protocol/ops/scheduled/headers.h"
 #include "protocol/record_batch_builder.h"
 
-#include "msg/delete_records.h"
-
 #define TIMEOUT_MS      30000
 /* A forwarded request shares its connection with the broker's own writes, and must not outlast theirs. */
 #define LEADER_WAIT_MS  INTERNAL_PRODUCE_TIMEOUT_MS
 #define FORWARD_MS      (LEADER_WAIT_MS + 5000)
 #define BATCH_BYTES_MAX (8u << 20) /* more than a request body can hold */
 #define HEADERS_MAX     1000
-#define PARTITIONS_MAX  10000
 
 static void read_header(struct json_item header, struct record_header *ret)
 {
@@ -319,120 +316,6 @@ void handle_post_record(struct http_call *call)
         json_put_text(&call->response_body, "value_warning", str_of(parts[RECORD_VALUE].warning));
     json_close(&call->response_body, '}');
     http_respond(call, 201, API_JSON);
-}
-
-/* ---- deleting ---- */
-
-static bool read_deletion(struct http_call *call, struct delete_records_request_topic *ret)
-{
-    struct json_item body = api_body(call), before, offset;
-    int64_t partition = 0;
-
-    JSON_READ_FIELDS(body, {"before", .item = &before});
-    while (json_next_up_to(&before, '{', PARTITIONS_MAX, "there are too many partitions", &offset)) {
-        if (!str_parse_i64(offset.name, &partition) || partition < 0 || partition > INT32_MAX)
-            json_fail(offset, "the keys of \"before\" must be partition numbers");
-        ret->partitions[ret->partitions_count].partition_index = (int32_t)partition;
-        json_number(offset, &ret->partitions[ret->partitions_count++].offset);
-    }
-    if (ret->partitions_count == 0)
-        json_fail(body,
-                  "\"before\" is required: {\"0\": 100} deletes the records of partition 0 below offset 100");
-    return api_body_end(call);
-}
-
-static void put_starts(struct http_call *call, const struct delete_records_response_partition_result *results,
-                       int32_t count)
-{
-    json_open(&call->response_body, NULL, '{');
-    json_open(&call->response_body, "partitions", '[');
-    for (int32_t i = 0; i < count; i++) {
-        json_open(&call->response_body, NULL, '{');
-        json_put_number(&call->response_body, "partition", results[i].partition_index);
-        json_put_number(&call->response_body, "start", results[i].low_watermark);
-        json_close(&call->response_body, '}');
-    }
-    json_close(&call->response_body, ']');
-    json_close(&call->response_body, '}');
-    api_respond(call);
-}
-
-/* Moves the partitions that have the same leader as the first one to the front, and returns their number. */
-static int32_t gather_first_leaders_partitions(const struct http_call *call,
-                                               const struct metadata_topic *topic,
-                                               struct delete_records_request_partition *partitions,
-                                               int32_t count)
-{
-    int32_t leader = other_leader_of(call, topic, partitions[0].partition_index), gathered = 0;
-
-    for (int32_t i = 0; i < count; i++) {
-        struct delete_records_request_partition found = partitions[i];
-
-        if (other_leader_of(call, topic, found.partition_index) == leader) {
-            partitions[i] = partitions[gathered];
-            partitions[gathered++] = found;
-        }
-    }
-    return gathered;
-}
-
-/* Appends the results at ret[*count]. Returns false, and ends the call, if a partition has an error. */
-static bool delete_at_leader(struct http_call *call, int32_t leader,
-                             struct delete_records_request_topic *wanted,
-                             struct delete_records_response_partition_result *ret, int32_t *count)
-{
-    const struct delete_records_request request = {
-        .topics = wanted, .topics_count = 1, .timeout_ms = leader < 0 ? TIMEOUT_MS : LEADER_WAIT_MS};
-    struct delete_records_response response;
-
-    if (!change_at_leader(call, leader, API_DELETE_RECORDS, 2, &request, &response))
-        return false;
-    if (response.topics_count != 1 || response.topics[0].partitions_count > wanted->partitions_count) {
-        http_problem(call, 500, NULL, NULL, "the broker's response has no result for the topic");
-        return false;
-    }
-    for (int32_t i = 0; i < response.topics[0].partitions_count; i++) {
-        const struct delete_records_response_partition_result *result = &response.topics[0].partitions[i];
-
-        if (result->error_code != KAFKA_NONE) {
-            http_kafka_problem(call, result->error_code, str_items(result->refusal),
-                               arena_printf(call->arena, "%d", (int)result->partition_index));
-            return false;
-        }
-        ret[(*count)++] = *result;
-    }
-    return true;
-}
-
-void handle_delete_topic_records(struct http_call *call)
-{
-    struct delete_records_request_topic all = {
-        .name = call->values[0],
-        .partitions = arena_array(call->arena, PARTITIONS_MAX, sizeof *all.partitions)};
-    struct delete_records_response_partition_result *results =
-        arena_array(call->arena, PARTITIONS_MAX, sizeof *results);
-    struct delete_records_request_topic some = all;
-    const struct metadata_topic *topic;
-    int32_t result_count = 0;
-
-    if (all.partitions == NULL || results == NULL) {
-        api_no_memory(call);
-        return;
-    }
-    if (!read_deletion(call, &all) || !api_require(call, ACL_DELETE, ACL_TOPIC, all.name))
-        return;
-    topic = api_topic(call);
-    if (topic == NULL)
-        return;
-    for (int32_t from = 0; from < all.partitions_count; from += some.partitions_count) {
-        some.partitions = all.partitions + from;
-        some.partitions_count =
-            gather_first_leaders_partitions(call, topic, some.partitions, all.partitions_count - from);
-        if (!delete_at_leader(call, other_leader_of(call, topic, some.partitions[0].partition_index), &some,
-                              results, &result_count))
-            return;
-    }
-    put_starts(call, results, result_count);
 }
 
 void handle_get_examples(struct http_call *call)

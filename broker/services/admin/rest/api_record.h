@@ -29,6 +29,5 @@ void handle_get_record_header(struct http_call *call);
 
 void handle_get_examples(struct http_call *call);
 void handle_post_record(struct http_call *call);
-void handle_delete_topic_records(struct http_call *call);
 
 #endif

@@ -2,34 +2,18 @@
 
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/options/options.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/request/env.h"
-#include "broker/services/admin/rest/retention_plan.h"
-#include "broker/services/admin/rest/topic_defaults.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
+#include "broker/services/http/http_sender.h"
 #include "broker/services/http/local_client.h"
+#include "broker/services/http/other_brokers.h"
 #include "common/json/json_writer.h"
 #include "protocol/api.h"
-#include "protocol/error_codes.h"
+#include "protocol/ops/settings/plan.h"
 
-#include "broker/core/peers/in_cluster.h"
-#include "msg/describe_configs.h"
-#include "msg/incremental_alter_configs.h"
-
-#include <inttypes.h>
-#include <stdlib.h>
-
-#define CHANGES_MAX    100
-#define OP_SET         0 /* operations of IncrementalAlterConfigs */
-#define OP_DELETE      1
-#define OF_TOPIC       1 /* ConfigSource values of DescribeConfigs */
-#define OF_THIS_BROKER 2
-#define OF_ALL_BROKERS 3
-#define OF_FILE        4
-#define OF_DEFAULT     5
-
-typedef struct describe_configs_response_resource_result setting;
-typedef struct incremental_alter_configs_request_alterable_config change;
+#define CHANGES_MAX 100
 
 /* The topic or broker that the settings belong to. */
 struct owner {
@@ -65,42 +49,27 @@ static void name_topic_settings(struct arena *arena, struct describe_configs_req
     }
 }
 
-static bool fetch_settings(struct http_call *call, struct owner owner, struct describe_configs_response *ret)
+/* Returns NULL if it has ended the call. */
+static const struct describe_configs_response_result *fetch_settings(struct http_call *call,
+                                                                     struct owner owner)
 {
-    struct describe_configs_request_resource resource;
-    struct describe_configs_request request;
+    struct describe_configs_request_resource resource = {
+        .resource_type = (int8_t)owner.type, .resource_name = owner.name, .configuration_keys_count = -1};
+    struct describe_configs_request request = {.resources = &resource,
+                                               .resources_count = 1,
+                                               .include_synonyms = true,
+                                               .include_documentation = true,
+                                               .wants_fallbacks = true};
+    struct describe_configs_response found;
 
-    message_init(&describe_configs_request_resource_schema, &resource);
-    resource.resource_type = (int8_t)owner.type;
-    resource.resource_name = owner.name;
-    resource.configuration_keys_count = -1;
     if (owner.type == METADATA_RESOURCE_TOPIC)
         name_topic_settings(call->arena, &resource);
-    message_init(&describe_configs_request_schema, &request);
-    request.resources = &resource;
-    request.resources_count = 1;
-    request.include_synonyms = true;
-    request.include_documentation = true;
-    if (!local_client_send_or_fail(call, API_DESCRIBE_CONFIGS, 4, &request, ret))
-        return false;
-    if (ret->results_count != 1) {
-        http_problem(call, 500, NULL, NULL, "the broker's response has %d resources instead of one",
-                     ret->results_count);
-        return false;
-    }
-    if (ret->results[0].error_code != KAFKA_NONE) {
-        http_kafka_problem(call, ret->results[0].error_code, ret->results[0].error_message, NULL);
-        return false;
-    }
-    if (owner.type == METADATA_RESOURCE_TOPIC)
-        topic_defaults_fill(call, &ret->results[0]);
-    return true;
-}
-
-/* Returns whether the value is a dynamic override, which can be removed. */
-static bool is_own(int8_t source)
-{
-    return source == OF_TOPIC || source == OF_THIS_BROKER || source == OF_ALL_BROKERS;
+    if (!local_client_send_or_fail(call, API_DESCRIBE_CONFIGS, 4, &request, &found))
+        return NULL;
+    if (found.results->error_code == KAFKA_NONE)
+        return found.results;
+    http_kafka_problem(call, found.results->error_code, found.results->error_message, NULL);
+    return NULL;
 }
 
 /* Returns the unit, which Kafka's setting names have as their suffix. */
@@ -118,43 +87,13 @@ static const char *unit_of(struct str name)
     return "";
 }
 
-/* Converts a synonym's value to ms, because log.retention.ms, for example, falls back to
- * log.retention.hours. */
-static struct str value_in_unit(struct arena *arena, const setting *of,
-                                const struct describe_configs_response_synonym *synonym)
-{
-    int64_t factor = options_unit_factor(synonym->name);
-    int64_t number;
-
-    if (strcmp(unit_of(of->name), "ms") != 0 || !str_parse_i64(synonym->value, &number) || factor == 1 ||
-        number < 0 || number > INT32_MAX)
-        return synonym->value;
-    return str_of(arena_printf(arena, "%" PRId64, number * factor));
-}
-
-/* Returns the value that applies without an override. For a topic, that is the broker's value. */
-static struct str value_without_own(struct arena *arena, const setting *from, enum metadata_resource type)
-{
-    const struct config_row *row;
-
-    for (int32_t i = 0; i < from->synonyms_count; i++) {
-        int8_t source = from->synonyms[i].source;
-
-        if (type == METADATA_RESOURCE_TOPIC ? source != OF_TOPIC : !is_own(source))
-            return value_in_unit(arena, from, &from->synonyms[i]);
-    }
-    row = config_row_find(type, from->name);
-    return row != NULL && row->is_in_kafka ? str_of(row->initial)
-                                           : str_null(); /* Kafka gives it no synonym */
-}
-
 static const char *source_name(int8_t source, enum metadata_resource type)
 {
-    if (source == OF_DEFAULT)
+    if (source == FROM_DEFAULT)
         return "default";
-    if (source == OF_TOPIC)
+    if (source == FROM_TOPIC)
         return "topic";
-    return type == METADATA_RESOURCE_TOPIC ? "broker" : source == OF_FILE ? "file" : "dynamic";
+    return type == METADATA_RESOURCE_TOPIC ? "broker" : source == FROM_FILE ? "file" : "dynamic";
 }
 
 static const char *type_name(int8_t type)
@@ -165,35 +104,64 @@ static const char *type_name(int8_t type)
     return type >= 0 && (size_t)type < sizeof names / sizeof names[0] ? names[type] : "text";
 }
 
-static void put_setting(struct http_call *call, const setting *from, enum metadata_resource type)
+/* A key store can change only under a listener's name. A controller with eligible leader replicas takes
+ * min.insync.replicas only for the whole cluster. */
+static void put_broker_levels(struct http_call *call, const described_setting *from, int8_t source,
+                              bool *is_read_only)
 {
+    const char *name = arena_str_dup(call->arena, from->name);
+    const struct option_row *row = name == NULL ? NULL : options_find(name);
     struct buf *to = &call->response_body;
+
+    *is_read_only |= row != NULL && (row->flags & STORE) == STORE;
+    json_put_bool(to, "dynamic", !*is_read_only);
+    json_put_text(to, "set_for",
+                  str_of(source == FROM_BROKER    ? "broker"
+                         : source == FROM_CLUSTER ? "cluster"
+                                                  : NULL));
+    json_put_text(
+        to, "only_for",
+        str_of(row != NULL && (row->flags & ONE_BROKER) == ONE_BROKER ? "broker"
+               : in_cluster(call->admin->api->peers) && str_equal_text(from->name, "min.insync.replicas")
+                   ? "cluster"
+                   : NULL));
+}
+
+static void put_setting(struct http_call *call, const described_setting *from, struct setting_value value,
+                        enum metadata_resource type)
+{
+    int8_t level = type == METADATA_RESOURCE_TOPIC ? FROM_TOPIC
+                   : value.source == FROM_BROKER   ? FROM_BROKER
+                                                   : FROM_CLUSTER;
+    struct buf *to = &call->response_body;
+    bool is_read_only = from->read_only;
 
     json_open(to, NULL, '{');
     json_put_text(to, "name", from->name);
-    json_put_text(to, "value", from->value);
-    json_put_text(to, "default", value_without_own(call->arena, from, type));
-    json_put_text(to, "source", str_of(source_name(from->config_source, type)));
+    json_put_text(to, "value", value.text);
+    json_put_text(to, "default", setting_value_below(call->arena, from, level).text);
+    json_put_text(to, "source", str_of(source_name(value.source, type)));
     json_put_text(to, "type", str_of(type_name(from->config_type)));
     json_put_text(to, "unit", str_of(unit_of(from->name)));
     json_put_text(to, "text", from->documentation);
     json_put_bool(to, "sensitive", from->is_sensitive);
-    json_put_bool(to, "read_only", from->read_only);
     if (type == METADATA_RESOURCE_BROKER)
-        json_put_bool(to, "dynamic", !from->read_only);
+        put_broker_levels(call, from, value.source, &is_read_only);
+    json_put_bool(to, "read_only", is_read_only);
     json_close(to, '}');
 }
 
 static void respond_with_settings(struct http_call *call, struct owner owner)
 {
-    struct describe_configs_response found;
+    const struct describe_configs_response_result *found = fetch_settings(call, owner);
 
-    if (!fetch_settings(call, owner, &found))
+    if (found == NULL)
         return;
     json_open(&call->response_body, NULL, '{');
     json_open(&call->response_body, "settings", '[');
-    for (int32_t i = 0; i < found.results[0].configs_count; i++)
-        put_setting(call, &found.results[0].configs[i], owner.type);
+    for (int32_t i = 0; i < found->configs_count; i++)
+        put_setting(call, &found->configs[i], setting_value_below(call->arena, &found->configs[i], 0),
+                    owner.type);
     json_close(&call->response_body, ']');
     json_close(&call->response_body, '}');
     api_respond(call);
@@ -212,225 +180,182 @@ void handle_get_broker_settings(struct http_call *call)
 /* ---- changing settings ---- */
 
 struct wanted_changes {
-    change at[CHANGES_MAX];
-    bool reset_for_all[CHANGES_MAX]; /* the change removes the cluster-wide default */
-    int32_t count;
+    struct settings_plan plan;
+    setting_change at[CHANGES_MAX];
     bool execute; /* false for a dry run */
+    bool is_for_all;
+    struct str digest;
 };
 
 /* Reads "set", an object of strings, or "reset", an array of names. */
-static void read_changes(struct json_item list, int8_t operation, struct wanted_changes *to)
+static void read_changes(struct json_item list, int8_t operation, struct settings_plan *to)
 {
-    size_t room = (size_t)(CHANGES_MAX - to->count);
+    size_t room = (size_t)(CHANGES_MAX - to->change_count);
+    bool sets = operation == SETTING_SET;
     struct json_item item;
 
-    while (
-        json_next_up_to(&list, operation == OP_SET ? '{' : '[', room, "there are too many changes", &item)) {
-        change *one = &to->at[to->count++];
+    while (json_next_up_to(&list, sets ? '{' : '[', room, "there are too many changes", &item)) {
+        setting_change *one = &to->changes[to->change_count++];
 
-        message_init(&incremental_alter_configs_request_alterable_config_schema, one);
-        one->config_operation = operation;
-        one->name = item.name;
-        one->value = str_null();
+        *one = (setting_change){.name = item.name, .config_operation = operation};
         if (json_is_null(item))
-            json_fail(item, operation == OP_SET
-                                ? "a value must not be null; use \"reset\" to restore a setting's default"
-                                : "expected the name of a setting");
-        json_text(item, operation == OP_SET ? &one->value : &one->name);
+            json_fail(item, sets ? "a value must not be null; use \"reset\" to restore a setting's default"
+                                 : "expected the name of a setting");
+        json_text(item, sets ? &one->value : &one->name);
     }
 }
 
-static bool read_wanted_changes(struct http_call *call, struct wanted_changes *ret)
+static bool read_wanted_changes(struct http_call *call, struct owner owner, struct wanted_changes *ret)
 {
     struct json_item body = api_body(call), set, reset;
 
     JSON_READ_FIELDS(body, {"set", .item = &set}, {"reset", .item = &reset},
-                     {"execute", .flag = &ret->execute});
-    read_changes(set, OP_SET, ret);
-    read_changes(reset, OP_DELETE, ret);
-    if (ret->count == 0)
+                     {"execute", .flag = &ret->execute}, {"all_brokers", .flag = &ret->is_for_all},
+                     {"digest", .text = &ret->digest});
+    read_changes(set, SETTING_SET, &ret->plan);
+    read_changes(reset, SETTING_DELETE, &ret->plan);
+    if (ret->plan.change_count == 0)
         json_fail(body, "\"set\" or \"reset\" must contain at least one setting");
     if (!api_body_end(call))
         return false;
-    for (int32_t i = 0; i < ret->count; i++) {
-        if (ret->at[i].config_operation == OP_SET &&
-            !api_convert_units(call, ret->at[i].name, &ret->at[i].value))
-            return false;
+    if (ret->is_for_all && owner.type == METADATA_RESOURCE_TOPIC) {
+        http_kafka_problem(call, KAFKA_INVALID_REQUEST,
+                           STR_LITERAL("this is only for the settings of brokers"), "all_brokers");
+        return false;
     }
+    for (int32_t i = 0; i < ret->plan.change_count; i++)
+        if (!api_convert_units(call, ret->at[i].name, &ret->at[i].value))
+            return false;
     return true;
 }
 
-static setting *find_setting(const struct describe_configs_response *found, struct str name)
+/* A value of the whole cluster is removed only on request, or by the only broker. Returns false if it has
+ * ended the call. */
+static bool choose_changed_brokers(struct http_call *call, const struct describe_configs_response_result *now,
+                                   struct wanted_changes *wanted)
 {
-    for (int32_t i = 0; i < found->results[0].configs_count; i++) {
-        if (str_equal(found->results[0].configs[i].name, name))
-            return &found->results[0].configs[i];
-    }
-    return NULL;
-}
+    const setting_change *shared = NULL;
+    int32_t count = 0;
 
-/* Returns the name of the setting that an error is about, or NULL if its message does not identify one. */
-static const char *blamed_field(const struct http_call *call, const struct wanted_changes *wanted,
-                                struct str text)
-{
-    for (int32_t i = 0; i < wanted->count; i++) {
-        struct str name = wanted->at[i].name;
+    for (int32_t i = 0; i < wanted->plan.change_count; i++) {
+        const described_setting *known = described_setting_find(now, wanted->at[i].name);
 
-        if (wanted->count == 1 || (text.length > 0 && name.length > 0 &&
-                                   memmem(text.at, text.length, name.at, name.length) != NULL))
-            return arena_str_dup(call->arena, name);
-    }
-    return NULL;
-}
-
-/* Sends IncrementalAlterConfigs. A value that comes from the cluster-wide default is reset there. */
-static bool send_config_changes(struct http_call *call, struct owner owner, struct wanted_changes *wanted,
-                                const struct describe_configs_response *before)
-{
-    struct incremental_alter_configs_request_alter_configs_resource resources[2];
-    change *own = arena_array(call->arena, CHANGES_MAX, sizeof *own);
-    change *of_all = arena_array(call->arena, CHANGES_MAX, sizeof *of_all);
-    struct incremental_alter_configs_request request;
-    struct incremental_alter_configs_response response;
-
-    if (own == NULL || of_all == NULL) {
-        api_no_memory(call);
-        return false;
-    }
-    for (int i = 0; i < 2; i++) {
-        message_init(&incremental_alter_configs_request_alter_configs_resource_schema, &resources[i]);
-        resources[i].resource_type = (int8_t)owner.type;
-        resources[i].resource_name = i == 0 ? owner.name : STR_LITERAL("");
-        resources[i].configs = i == 0 ? own : of_all;
-    }
-    for (int32_t i = 0; i < wanted->count; i++) {
-        const setting *known = find_setting(before, wanted->at[i].name);
-        bool is_for_all = wanted->at[i].config_operation == OP_DELETE && known != NULL &&
-                          known->config_source == OF_ALL_BROKERS;
-        int where = is_for_all ? 1 : 0;
-
-        wanted->reset_for_all[i] = is_for_all;
-        resources[where].configs[resources[where].configs_count++] = wanted->at[i];
-    }
-    message_init(&incremental_alter_configs_request_schema, &request);
-    request.resources = resources[0].configs_count > 0 ? resources : resources + 1;
-    request.resources_count = resources[0].configs_count > 0 && resources[1].configs_count > 0 ? 2 : 1;
-    request.validate_only = !wanted->execute;
-    if (!local_client_send_or_fail(call, API_INCREMENTAL_ALTER_CONFIGS, 1, &request, &response))
-        return false;
-    for (int32_t i = 0; i < response.responses_count; i++) {
-        struct str text = response.responses[i].error_message;
-
-        if (response.responses[i].error_code != KAFKA_NONE) {
-            http_kafka_problem(call, response.responses[i].error_code, text,
-                               blamed_field(call, wanted, text));
-            return false;
+        if (wanted->at[i].config_operation == SETTING_DELETE && known != NULL &&
+            known->config_source == FROM_CLUSTER) {
+            shared = &wanted->at[i];
+            count++;
         }
     }
-    return true;
+    wanted->is_for_all |= count == wanted->plan.change_count && !in_cluster(call->admin->api->peers);
+    if (wanted->is_for_all)
+        wanted->plan.name = STR_LITERAL("");
+    else if (shared != NULL)
+        http_kafka_problem(call, KAFKA_INVALID_REQUEST,
+                           STR_LITERAL("this value is set for the whole cluster; to reset it on every "
+                                       "broker, send \"all_brokers\": true"),
+                           arena_str_dup(call->arena, shared->name));
+    return wanted->is_for_all || shared == NULL;
 }
 
-/* Predicts the setting after a change that is a dry run, or is not visible on this broker yet. */
-static void foresee(struct arena *arena, setting *known, const change *one, enum metadata_resource type)
+/* The response names the setting that the error is about, if its message identifies one. */
+static void refuse_settings(struct http_call *call, const struct settings_plan *plan)
 {
-    if (one->config_operation == OP_SET) {
-        known->value = known->is_sensitive ? str_null() : one->value;
-        known->config_source = type == METADATA_RESOURCE_TOPIC ? OF_TOPIC : OF_THIS_BROKER;
-        return;
+    struct str text = plan->refusal, field = str_null();
+
+    for (int32_t i = plan->change_count; i > 0; i--) {
+        struct str name = plan->changes[i - 1].name;
+
+        if (plan->change_count == 1 || (text.length > 0 && name.length > 0 &&
+                                        memmem(text.at, text.length, name.at, name.length) != NULL))
+            field = name;
     }
-    known->value = value_without_own(arena, known, type);
-    known->config_source = OF_DEFAULT;
-    for (int32_t i = known->synonyms_count; i > 0; i--) {
-        int8_t source = known->synonyms[i - 1].source;
-
-        if (type == METADATA_RESOURCE_TOPIC ? source != OF_TOPIC : !is_own(source))
-            known->config_source = source;
-    }
-}
-
-struct made_changes {
-    struct owner owner;
-    const struct wanted_changes *wanted;
-};
-
-static struct str stored_value(const struct metadata_image *image, enum metadata_resource type,
-                               struct str resource, struct str name)
-{
-    enum extra_config extra = extra_config_find(type, name);
-
-    return extra != EXTRA_CONFIG_COUNT
-               ? extra_config_stored(image, extra, resource)
-               : metadata_config_get(metadata_configs_find(image, type, resource), name);
+    http_kafka_problem(call, plan->error, text, arena_str_dup(call->arena, field));
 }
 
 static bool has_changes(const struct metadata_image *image, const void *arg)
 {
-    const struct made_changes *made = arg;
+    const struct settings_plan *plan = arg;
+    enum metadata_resource type = (enum metadata_resource)plan->resource_type;
 
-    for (int32_t i = 0; i < made->wanted->count; i++) {
-        const change *one = &made->wanted->at[i];
-        struct str value = stored_value(image, made->owner.type, made->owner.name, one->name);
+    for (const setting_change *one = plan->changes; one < plan->changes + plan->change_count; one++) {
+        enum extra_config extra = extra_config_find(type, one->name);
+        struct str value =
+            extra != EXTRA_CONFIG_COUNT
+                ? extra_config_stored(image, extra, plan->name)
+                : metadata_config_get(metadata_configs_find(image, type, plan->name), one->name);
 
-        if (one->config_operation == OP_SET) {
-            if (str_is_null(value) || !str_equal(value, one->value))
-                return false;
-        } else if (!str_is_null(made->wanted->reset_for_all[i]
-                                    ? stored_value(image, made->owner.type, STR_LITERAL(""), one->name)
-                                    : value)) {
+        if (str_is_null(value) != str_is_null(one->value) || !str_equal(value, one->value))
             return false;
-        }
     }
     return true;
 }
 
+/* `now` has the new values if `is_visible`. Otherwise the plan foresees them. */
+static void respond_with_plan(struct http_call *call, const struct settings_plan *plan,
+                              const struct describe_configs_response_result *now, bool is_visible)
+{
+    struct buf *to = &call->response_body;
+
+    json_open(to, NULL, '{');
+    json_open(to, "settings", '[');
+    for (const struct planned_value *value = plan->values; value != NULL; value = value->next) {
+        const described_setting *known = described_setting_find(now, value->change->name);
+
+        if (known != NULL && value->broker == call->admin->api->node_id)
+            put_setting(call, known, is_visible ? setting_value_below(call->arena, known, 0) : value->after,
+                        (enum metadata_resource)plan->resource_type);
+    }
+    json_close(to, ']');
+    json_open(to, "values", '[');
+    for (const struct planned_value *value = plan->values; value != NULL; value = value->next) {
+        json_open(to, NULL, '{');
+        json_put_text(to, "name", value->change->name);
+        json_put_number(to, "broker", value->broker);
+        json_put_text(to, "before", value->before.text);
+        json_put_text(to, "after", value->after.text);
+        json_close(to, '}');
+    }
+    json_close(to, ']');
+    json_open(to, "warnings", '[');
+    for (const struct plan_warning *warning = plan->warnings; warning != NULL; warning = warning->next)
+        json_put_text(to, NULL, str_of(warning->text));
+    json_close(to, ']');
+    json_put_text(to, "digest", str_of(plan->digest));
+    json_close(to, '}');
+    api_respond(call);
+}
+
 static void change_settings(struct http_call *call, struct owner owner)
 {
-    struct wanted_changes *wanted = arena_alloc_zero(call->arena, sizeof *wanted);
-    struct describe_configs_response settings;
-    struct retention_plan plan = {0};
+    struct http_sender sender = http_sender_of(call, PLAN_REQUEST_MS),
+                       patient = http_sender_of(call, THIS_BROKER_MS);
+    struct wanted_changes wanted = {.plan = {{&sender.base, call->arena, PLAN_RETRY_MS},
+                                             &patient.base,
+                                             (int8_t)owner.type,
+                                             owner.name,
+                                             wanted.at}};
+    struct settings_plan *plan = &wanted.plan;
+    const struct describe_configs_response_result *now;
     bool is_visible;
 
-    if (wanted == NULL) {
-        api_no_memory(call);
+    if (!read_wanted_changes(call, owner, &wanted) || (now = fetch_settings(call, owner)) == NULL ||
+        (owner.type == METADATA_RESOURCE_BROKER && !choose_changed_brokers(call, now, &wanted)))
+        return;
+    if (settings_plan_make(plan) && !str_is_null(wanted.digest) &&
+        !str_equal_text(wanted.digest, plan->digest)) {
+        http_problem(call, 409, NULL, "digest",
+                     "nothing was changed, because the settings or the records have changed since the plan; "
+                     "look at the new plan");
         return;
     }
-    if (!read_wanted_changes(call, wanted) || !fetch_settings(call, owner, &settings))
+    if (plan->error != KAFKA_NONE || (wanted.execute && !settings_send(plan, false))) {
+        refuse_settings(call, plan);
         return;
-    for (int32_t i = 0; i < wanted->count; i++) {
-        setting *known = find_setting(&settings, wanted->at[i].name);
-
-        if (known != NULL)
-            retention_plan_note(&plan, known->name,
-                                wanted->at[i].config_operation == OP_SET
-                                    ? wanted->at[i].value
-                                    : value_without_own(call->arena, known, owner.type));
     }
-    if (plan.changes) /* measured before the records are deleted */
-        retention_plan_measure(call, owner.type == METADATA_RESOURCE_TOPIC ? owner.name : str_null(), &plan);
-    if (!send_config_changes(call, owner, wanted, &settings))
-        return;
     is_visible =
-        wanted->execute && (!in_cluster(call->admin->api->peers) ||
-                            api_await_change(call, has_changes, &(struct made_changes){owner, wanted}));
-    if (is_visible && !fetch_settings(call, owner, &settings))
-        return;
-    json_open(&call->response_body, NULL, '{');
-    json_open(&call->response_body, "settings", '[');
-    for (int32_t i = 0; i < wanted->count; i++) {
-        setting *known = find_setting(&settings, wanted->at[i].name);
-
-        if (known == NULL)
-            continue;
-        if (!is_visible)
-            foresee(call->arena, known, &wanted->at[i], owner.type);
-        put_setting(call, known, owner.type);
-    }
-    json_close(&call->response_body, ']');
-    json_open(&call->response_body, "warnings", '[');
-    retention_plan_warn(&plan, &call->response_body);
-    json_close(&call->response_body, ']');
-    json_close(&call->response_body, '}');
-    api_respond(call);
+        wanted.execute && (!in_cluster(call->admin->api->peers) || api_await_change(call, has_changes, plan));
+    if (!is_visible || (now = fetch_settings(call, owner)) != NULL)
+        respond_with_plan(call, plan, now, is_visible);
 }
 
 void handle_patch_topic_settings(struct http_call *call)

@@ -16,7 +16,6 @@
 #include "protocol/error_codes.h"
 
 #include "msg/create_topics.h"
-#include "msg/delete_topics.h"
 
 #include <math.h>
 
@@ -28,7 +27,7 @@
 static const char *cleanup_policy(const struct log_config *config)
 {
     if (!config->compact)
-        return "delete";
+        return config->delete_expired ? "delete" : "";
     return config->delete_expired ? "compact,delete" : "compact";
 }
 
@@ -277,7 +276,7 @@ void handle_get_topics(struct http_call *call)
     api_list_end(call);
 }
 
-/* ---- creating and deleting ---- */
+/* ---- creating ---- */
 
 static bool read_topic_to_make(struct http_call *call, struct create_topics_request_creatable_topic *ret)
 {
@@ -324,11 +323,6 @@ static const char *wrong_field_of(enum kafka_error error)
 static bool has_topic_id(const struct metadata_image *image, const void *id)
 {
     return metadata_topic_find_by_id(image, id) != NULL;
-}
-
-static bool lacks_topic_id(const struct metadata_image *image, const void *id)
-{
-    return !has_topic_id(image, id);
 }
 
 /* The controller has created the topic, but this broker cannot describe it. */
@@ -382,32 +376,4 @@ void handle_post_topic(struct http_call *call)
         respond_accepted(call, topic.name);
     else
         respond_topic(call, made, 201);
-}
-
-void handle_delete_topic(struct http_call *call)
-{
-    struct delete_topics_request request;
-    struct delete_topics_response response;
-    const struct metadata_image *image = metadata_acquire(call->admin->api->metadata);
-    const struct metadata_topic *topic = metadata_topic_find(image, call->values[0]);
-    struct uuid id = {0};
-
-    if (topic != NULL)
-        id = topic->id;
-    metadata_release(image);
-    message_init(&delete_topics_request_schema, &request);
-    request.topic_names = &call->values[0];
-    request.topic_names_count = 1;
-    request.timeout_ms = TIMEOUT_MS;
-    if (!local_client_send_or_fail(call, API_DELETE_TOPICS, 5, &request, &response))
-        return;
-    if (response.responses_count != 1) {
-        http_problem(call, 500, NULL, NULL, "the broker's response has %d topics instead of one",
-                     response.responses_count);
-    } else if (response.responses[0].error_code != KAFKA_NONE) {
-        http_kafka_problem(call, response.responses[0].error_code, response.responses[0].error_message, NULL);
-    } else {
-        api_await_change(call, lacks_topic_id, &id);
-        http_respond(call, 204, API_JSON);
-    }
 }

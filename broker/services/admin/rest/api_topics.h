@@ -9,7 +9,6 @@ struct metadata_topic;
 void handle_get_topics(struct http_call *call);
 void handle_get_topic(struct http_call *call);
 void handle_post_topic(struct http_call *call);
-void handle_delete_topic(struct http_call *call);
 
 /* Returns the topic that the path's first "{}" names, valid until the call ends. Returns NULL, and ends
  * the call, if the topic does not exist or the user may not describe it. */
