@@ -1,9 +1,10 @@
 // The log directories and the object store.
-import { html } from './preact.js';
-import { useDaemon, usePolled } from './api.js';
+import { html, useState } from './preact.js';
+import { mayCluster, useDaemon, usePolled } from './api.js';
 import { Losses } from './losses.js';
 import { Badge, Heading, Loaded, OneBroker, Table, link } from './parts.js';
-import { NONE, ago, byteRate, bytes, seconds, span, timeUntilFull } from './text.js';
+import { Change, DISK_LIMIT } from './settings.js';
+import { NONE, ago, byteRate, bytes, plural, seconds, span, timeUntilFull } from './text.js';
 
 const COLUMNS = [
   { title: 'Topic', wide: true, cell: (t) => html`<a href=${link(['topics', t.name])}>${t.name}</a>` },
@@ -12,16 +13,20 @@ const COLUMNS = [
 
 const Directory = ({ dir, now }) => html`<section>
   <h2 class="wide">${dir.path} <${Badge} kind=${dir.online ? 'ok' : 'bad'}>${dir.online ? 'online' : 'failed'}<//>
+    ${dir.limit_problem && html` <${Badge} kind="warn">above its limit<//>`}
     ${dir.cordoned && html` <${Badge} kind="warn">cordoned<//>`}</h2>
   ${!dir.online && html`<p class="note bad">${dir.reason}. Its partitions are offline until you repair the disk and restart the broker.</p>`}
   ${dir.cordoned && html`<p class="note">This directory gets no new partitions (<code>cordoned.log.dirs</code>). Existing partitions stay.</p>`}
+  ${dir.limit_problem && html`<p class="note">${dir.limit_problem}. Raise the limit or shrink that topic, or the disk can fill.</p>`}
   <dl class="facts">
     <div><dt>Free</dt><dd>${bytes(dir.free_bytes)} of ${bytes(dir.total_bytes)}</dd></div>
     <div><dt>Log size</dt><dd>${bytes(dir.used_bytes)}${dir.limit_bytes != null && ` of a limit of ${bytes(dir.limit_bytes)}`}</dd></div>
-    ${dir.history_from_ms != null && html`<div><dt>Records reach back to</dt><dd>${ago(dir.history_from_ms, now)}</dd></div>`}
+    ${dir.limit_bytes == null && html`<div><dt>Disk limit</dt><dd>none</dd></div>`}
+    ${dir.history_from_ms != null && html`<div><dt>Records reach back to</dt><dd>${span(Math.max(now - dir.history_from_ms, 0))} ago</dd></div>`}
     <div><dt>p99 flush latency</dt><dd>${seconds(dir.flush_p99_s)}</dd></div>
   </dl>
   ${dir.topics.length > 0 && html`<${Table} caption=${`Largest topics in ${dir.path}`} columns=${COLUMNS} rows=${dir.topics} id=${(t) => t.name} />`}
+  ${dir.topic_count > dir.topics.length && html`<div class="pages"><span>The largest ${dir.topics.length} of ${plural(dir.topic_count, 'topic')}</span><a href="#/topics?sort=-bytes">All topics by size</a></div>`}
 </section>`;
 
 const CAUSES = {
@@ -63,11 +68,19 @@ const Store = ({ store, backup, now }) => html`<section>
   </dl>
 </section>`;
 
+function Limit({ onClose }) {
+  const polled = usePolled('settings');
+  return html`<${Loaded} from=${polled}>${({ settings }) => html`<${Change} path="settings" title="Disk limit" setting=${settings.find(({ name }) => name === DISK_LIMIT)} onClose=${onClose} />`}<//>`;
+}
+
 export function Disk() {
   const polled = usePolled('dirs');
-  const { disk, health, backup, now_ms } = useDaemon();
+  const daemon = useDaemon();
+  const { disk, health, backup, now_ms } = daemon;
+  const [limits, setLimits] = useState(false);
   return html`
-    <${Heading}>Disk<//>
+    <${Heading} actions=${mayCluster(daemon, 'ALTER_CONFIGS') && html`<button type="button" onClick=${() => setLimits(true)}>Set disk limit…</button>`}>Disk<//>
+    ${limits && html`<${Limit} onClose=${() => setLimits(false)} />`}
     ${polled.data && html`<${Losses} />`}
     <${OneBroker}>These log directories<//>
     <${Loaded} from=${polled}>${({ dirs, store }) => html`

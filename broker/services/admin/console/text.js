@@ -84,7 +84,7 @@ export function meaning(value, unit) {
 /** Describes how long a topic keeps its records. */
 export function retention({ cleanup, retention_ms: ms, retention_bytes: size }) {
   if (cleanup == null) return NONE; // offline, or not permitted
-  const limits = cleanup === 'compact' ? [] : [ms >= 0 && span(ms), size >= 0 && bytes(size)];
+  const limits = !cleanup.includes('delete') ? [] : [ms >= 0 && span(ms), size >= 0 && bytes(size)];
   return [cleanup.includes('compact') && 'compacted', ...limits].filter(Boolean).join(', ') || 'unlimited';
 }
 

@@ -1,6 +1,6 @@
 // A topic's partitions and settings.
 import { html, useState } from './preact.js';
-import { api, mayCluster, query, seesCluster, send, useDaemon, usePolled, useTopicRights } from './api.js';
+import { api, mayCluster, query, seesCluster, send, useDaemon, usePolled, useTopic, useTopicRights } from './api.js';
 import { Badge, Confirm, Field, FormDialog, Loaded, Pages, Table, TopicHead, go, link } from './parts.js';
 import { Replicas } from './replicas.js';
 import { Settings } from './settings.js';
@@ -41,16 +41,18 @@ function Add({ topic, partitions, onDone, onClose }) {
   <//>`;
 }
 
-function DeleteRecords({ topic, partitions, onDone, onClose }) {
-  const [partition, setPartition] = useState(partitions[0]);
+function DeleteRecords({ topic, id, partitions, onDone, onClose }) {
+  const [topic_id] = useState(id); // the offsets mean nothing in a later topic of the same name
+  const [chosen, setChosen] = useState('');
+  const partition = partitions.find((p) => String(p.partition) === chosen) ?? partitions[0];
   const [before, setBefore] = useState('');
   const act = async () => {
-    await send('DELETE', api`topics/${topic}/records`, { before: { [partition.partition]: Number(before) } });
+    await send('DELETE', api`topics/${topic}/records`, { before: { [partition.partition]: Number(before) }, topic_id }, 'repeatable');
     onDone();
   };
   const most = before === '' ? 0 : Math.max(0, Math.min(Number(before), partition.end) - partition.start);
   return html`<${Confirm} title="Delete records" button="Delete" word=${topic} act=${act} onClose=${onClose}>
-    <${Field} label="Partition"><select value=${partition.partition} onChange=${(e) => setPartition(partitions.find((p) => String(p.partition) === e.target.value))}>${partitions.map((p) => html`<option>${p.partition}</option>`)}</select><//>
+    <${Field} label="Partition"><select value=${partition.partition} onChange=${(e) => setChosen(e.target.value)}>${partitions.map((p) => html`<option>${p.partition}</option>`)}</select><//>
     <${Field} label="Before offset" hint=${`from ${partition.start} to ${partition.end}`}><input type="number" required min=${partition.start} max=${partition.end} value=${before} onInput=${(e) => setBefore(e.target.value)} /><//>
     <p>${most > 0 ? `This permanently deletes up to ${plural(most, 'record')}.` : 'No records are selected.'}</p>
   <//>`;
@@ -76,7 +78,7 @@ function Move({ topic, partitions, dirs, onDone, onClose }) {
 export function Partitions({ names: [topic], values }) {
   const daemon = useDaemon();
   const { can_write, alone = true } = daemon;
-  const may = useTopicRights(topic);
+  const { about, may } = useTopic(topic, false);
   const [dialog, setDialog] = useState(null);
   const polled = usePolled(`${api`topics/${topic}/partitions`}${query({ after: values.after, limit: 100 })}`);
   const { dirs } = usePolled(seesCluster(daemon) ? 'dirs' : null, false).data || {};
@@ -101,24 +103,36 @@ export function Partitions({ names: [topic], values }) {
     `}<//>
     ${dialog === 'add' && html`<${Add} topic=${topic} partitions=${total} onDone=${done} onClose=${close} />`}
     ${dialog === 'move' && html`<${Move} topic=${topic} partitions=${ours} dirs=${dirs} onDone=${done} onClose=${close} />`}
-    ${dialog === 'delete' && html`<${DeleteRecords} topic=${topic} partitions=${partitions} onDone=${done} onClose=${close} />`}
+    ${dialog === 'delete' && html`<${DeleteRecords} topic=${topic} id=${about?.id} partitions=${partitions} onDone=${done} onClose=${close} />`}
   `;
+}
+
+/** Shows the present plan, whose digest binds the deletion. */
+function DeleteTopic({ topic, onClose }) {
+  const plan = usePolled(api`topics/${topic}/deletion`);
+  const { about } = useTopic(topic, true);
+  const readers = usePolled(`groups${query({ topic, limit: 10 })}`, false).data;
+  const remove = async () => {
+    if (!plan.data) throw plan.problem ?? new Error('The broker has not counted the records yet.');
+    await send('DELETE', api`topics/${topic}` + query({ digest: plan.data.digest }));
+    go('#/topics');
+  };
+  return html`<${Confirm} title="Delete topic" button="Delete" word=${topic} act=${remove} onClose=${onClose}>
+    <${Loaded} from=${plan}>${({ records, warnings }) => html`<div style="display: grid; gap: 8px">
+      <p>This permanently deletes the topic with ${records == null ? 'an unknown number of records' : `${records > 0 ? 'up to ' : ''}${plural(records, 'record')}`}${about && `, ${bytes(about.bytes)} in ${plural(about.partitions, 'partition')}`}${about?.remote_bytes > 0 && `, and its ${bytes(about.remote_bytes)} in the bucket`}.</p>
+      ${warnings.map((text) => html`<p class="note">Then ${text}.</p>`)}
+      ${readers?.total > 0 && html`<p class="note">These groups read it, and lose their offsets: ${readers.groups.map(({ group }) => group).join(', ')}${readers.total > readers.groups.length && `, and ${count(readers.total - readers.groups.length)} more`}.</p>`}
+    </div>`}<//>
+    ${topic === '_schemas' && html`<p class="note bad">This topic holds every schema of the schema registry. Without it, records that were written with a schema cannot be decoded.</p>`}
+  <//>`;
 }
 
 export function TopicSettings({ names: [topic], values }) {
   const may = useTopicRights(topic);
   const [deletes, setDeletes] = useState(false);
-  const { data } = usePolled(api`topics/${topic}`, false);
-  const remove = async () => {
-    await send('DELETE', api`topics/${topic}`);
-    go('#/topics');
-  };
   return html`
     <${TopicHead} topic=${topic} tab="Settings" actions=${may('DELETE') && html`<button type="button" class="danger" onClick=${() => setDeletes(true)}>Delete topic…</button>`} />
     <${Settings} path=${api`topics/${topic}/settings`} values=${values} permitted=${may('ALTER_CONFIGS')} />
-    ${deletes && html`<${Confirm} title="Delete topic" button="Delete" word=${topic} act=${remove} onClose=${() => setDeletes(false)}>
-      <p>This permanently deletes the topic${data && ` with ${bytes(data.bytes)} in ${plural(data.partitions, 'partition')}`}${data?.remote_bytes > 0 && `, and its ${bytes(data.remote_bytes)} in the bucket`}.</p>
-      ${topic === '_schemas' && html`<p class="note bad">This topic holds every schema of the schema registry. Without it, records that were written with a schema cannot be decoded.</p>`}
-    <//>`}
+    ${deletes && html`<${DeleteTopic} topic=${topic} onClose=${() => setDeletes(false)} />`}
   `;
 }

@@ -1,5 +1,6 @@
 /* /api/v1/dirs: the log directories with their topics, and the object store. */
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/manager/limit_watch.h"
 #include "broker/core/log/manager/log_manager.h"
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
@@ -53,8 +54,11 @@ static void put_dir_limit(struct buf *to, const struct log_dir_limit *limit)
     json_put_known(to, "history_from_ms", bytes > 0 && from_ms > 0 ? from_ms : -1);
 }
 
-static bool put_dir(struct http_call *call, const struct metadata_image *image, struct log_dir *dir)
+static bool put_dir(struct http_call *call, const struct metadata_image *image, unsigned index)
 {
+    struct log_manager *logs = call->admin->api->logs;
+    struct log_dir *dir = log_manager_dir(logs, index);
+    char problem[LIMIT_TEXT_BYTES];
     struct dir_contents contents = {.call = call, .dir = dir, .topics = {.limit = TOPICS_SHOWN}};
     struct buf *to = &call->response_body;
     struct histogram syncs;
@@ -76,6 +80,9 @@ static bool put_dir(struct http_call *call, const struct metadata_image *image, 
     json_put_known(to, "free_bytes", free_bytes);
     json_put_number(to, "used_bytes", contents.bytes);
     put_dir_limit(to, log_dir_limit(dir));
+    json_put_text(to, "limit_problem",
+                  str_of(log_manager_limit_is_exceeded(logs, index, problem) ? problem : NULL));
+    json_put_number(to, "topic_count", (int64_t)contents.topics.count);
     if (syncs.count == 0)
         json_put_null(to, "flush_p99_s");
     else
@@ -147,7 +154,7 @@ void handle_get_dirs(struct http_call *call)
     json_open(&call->response_body, NULL, '{');
     json_open(&call->response_body, "dirs", '[');
     for (unsigned i = 0; i < log_manager_dir_count(logs); i++) {
-        if (!put_dir(call, image, log_manager_dir(logs, i))) {
+        if (!put_dir(call, image, i)) {
             api_no_memory(call);
             return;
         }

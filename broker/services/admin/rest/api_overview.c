@@ -112,6 +112,8 @@ static const char *finding_link(enum health_check check, bool standalone)
         return "#/mirror";
     if (check == CHECK_CONNECTIONS_REFUSED || check == CHECK_OPEN_FILES_HIGH)
         return "#/connections";
+    if (check == CHECK_DISK_LIMIT_EXCEEDED)
+        return "#/disk";
     if (check == CHECK_DELIVERY_BLOCKED)
         return "#/topics";
     if (check == CHECK_DAMAGED || check == CHECK_SET_ASIDE || check == CHECK_CLEANUP_PAUSED ||
