@@ -21,6 +21,9 @@ bool disk_limit_parse(struct str text, struct disk_limit *ret);
 bool disk_limit_is_set(struct disk_limit limit);
 /* Returns the limit on a disk of this size. Returns 0 for no limit, and for a share of an unknown size. */
 int64_t disk_limit_bytes(struct disk_limit limit, int64_t disk_bytes);
+/* Whether a topic's retention.ms and retention.bytes keep its records for ever, so that the limit spares it.
+ */
+bool disk_limit_spares(int64_t retention_ms, int64_t retention_bytes);
 /* Whether a user must see the plan before the limit changes; old_bytes is 0 without a limit. A broker deletes
  * nothing for a limit that it cannot meet, so a higher limit can also delete records at once. */
 bool disk_limit_needs_plan(int64_t old_bytes, int64_t new_bytes, bool deletes_now);

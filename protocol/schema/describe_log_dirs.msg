@@ -57,6 +57,7 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
             SizeBytes int64 2+
             IsTiered bool 2+ # the records stay in the object store
             LosesRemotePart bool 2+ # older records that only the object store has go too, and SizeBytes lacks them
+            LaterBytes int64 2+ tag 0 ignorable # with an obstacle: what else may go once the limit can be met
         }
         LimitUsedBytes int64 2+ tag 1010 ignorable # all that counts toward LimitBytes
         LimitSparedBytes int64 2+ tag 1011 ignorable # the part that the limit cannot delete

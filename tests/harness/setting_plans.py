@@ -164,6 +164,39 @@ def a_disk_limit_is_planned_on_every_broker(way: Command) -> None:
     set_on(way, None, KEY, None)
 
 
+def the_end_of_a_topics_protection_is_planned(way: Command) -> None:
+    make_topic(way, "contracts", "retention.ms=-1")
+    make_topic(way, "traces")
+    write(way, "contracts", 10, days=2)
+    write(way, "traces", 1)
+    plan = way.settings("contracts", {"retention.ms": "3650d"})
+    assert "limit" not in plan.text, plan
+    set_on(way, None, KEY, "10MB")
+    wait_for(lambda: way.brokers[0].get("/dirs")["dirs"][0]["history_from_ms"], "the limit's history")
+    news = "no longer spares contracts, and may delete up to 10 records, also at once; about 10 are older"
+    for changes in {"retention.bytes": "1TB"}, {"retention.ms": None}:
+        assert news in (text := way.settings("contracts", changes).text), text
+    assert "limit" not in way.settings("contracts", {"retention.ms": "36500d"}).text + way.settings("traces", {"retention.ms": "3650d"}).text
+    refusal = way.run("configs set -t contracts retention.ms=3650d")
+    assert not refusal.is_done and "add --execute" in refusal.text and news in refusal.text, refusal
+    execute_after_change(way, plan, lambda *done: way.settings("contracts", {"retention.ms": "3650d"}, *done), news)
+    set_on(way, None, "log.cleanup.policy", "compact")
+    assert "no longer spares traces" in way.settings("cluster", {"log.cleanup.policy": None}).text
+    drop_topics(way, "contracts", "traces")
+    for key in KEY, "log.cleanup.policy":
+        set_on(way, None, key, None)
+
+
+def a_limit_that_cannot_be_met_names_what_goes_later(way: Command) -> None:
+    make_topic(way, "kept", "retention.ms=-1")
+    make_topic(way, "orders")
+    write(way, "kept", 22, size=500000)
+    write(way, "orders", 2, size=500000)
+    plan = way.settings("cluster", {KEY: "10MB"}).text
+    assert re.search(r"(?s)deletes nothing now.*cannot meet its limit.*as soon as the limit can be met[^\n]*\n[^\n]*1\.0 MB of orders", plan), plan
+    drop_topics(way, "kept", "orders")
+
+
 def a_value_is_judged_as_in_a_file(way: Command) -> None:
     per_ip, overrides = "max.connections.per.ip", "max.connections.per.ip.overrides"
     for owner in "broker", "cluster":
@@ -209,7 +242,8 @@ def records_are_deleted_at_every_leader(way: Command) -> None:
 
 
 CASES = [a_reset_plans_with_the_value_that_applies_afterwards, a_change_for_the_cluster_counts_the_records_of_every_broker, compaction_is_planned,
-         a_disk_limit_is_planned_on_every_broker, a_value_is_judged_as_in_a_file, a_topics_deletion_is_planned, records_are_deleted_at_every_leader]
+         a_disk_limit_is_planned_on_every_broker, the_end_of_a_topics_protection_is_planned, a_limit_that_cannot_be_met_names_what_goes_later,
+         a_value_is_judged_as_in_a_file, a_topics_deletion_is_planned, records_are_deleted_at_every_leader]
 
 
 def both_ways(brokers: list[Broker]) -> list[Callable[[], None]]:

@@ -9,7 +9,7 @@
 #include "client/cli/mirror/mirror_command.h"
 #include "client/cli/mirror/only_here.h"
 #include "client/cli/mirror/promote_waits.h"
-#include "client/cli/ops/cli_sender.h"
+#include "client/cli/ops/cli_plans.h"
 
 #include <inttypes.h>
 
@@ -255,6 +255,17 @@ static void warn_of_reset_records(const struct cli *cli, const struct mirror_vie
                   count, STR_FORMAT(first));
 }
 
+static void warn_of_limited_copies(const struct cli *cli, const struct mirror_view *view)
+{
+    struct str *names = arena_array(view->arena, view->topic_count, sizeof *names);
+    size_t count = 0;
+
+    for (size_t i = 0; names != NULL && i < view->topic_count; i++)
+        if (view->topics[i].is_chosen)
+            names[count++] = view->topics[i].name;
+    cli_warn_of_promotion(cli, names, count);
+}
+
 /* Lists all that the chosen topics will not have as it is at the source. */
 static enum view_outcome warn_of_differences(struct promotion *promotion)
 {
@@ -269,6 +280,7 @@ static enum view_outcome warn_of_differences(struct promotion *promotion)
     warn_of_refused_topics(cli, view);
     warn_of_moved_groups(cli, view);
     warn_of_reset_records(cli, view);
+    warn_of_limited_copies(cli, view);
     return VIEW_DONE;
 }
 

@@ -126,3 +126,18 @@ bool cli_change_settings(const struct cli *cli, const struct pst_resource_change
     arena_free(plan.client.arena);
     return is_done;
 }
+
+void cli_warn_of_promotion(const struct cli *cli, const struct str *copies, size_t count)
+{
+    struct settings_plan plan = {.resource_type = SETTINGS_OF_BROKER};
+    struct cli_planner planner;
+
+    if (!cli_planner_init(&planner, cli, CLI_CONNECT_MS))
+        return;
+    plan.client = planner.client;
+    settings_plan_promotion(&plan, copies, count);
+    print_plan_warnings(cli, &plan);
+    if (plan.error != KAFKA_NONE)
+        cli_error(cli, "warning: it is not known what a disk limit deletes after the promotion");
+    arena_free(plan.client.arena);
+}

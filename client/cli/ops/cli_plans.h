@@ -33,5 +33,7 @@ enum settings_step {
  * Returns false if the change is refused. */
 bool cli_change_settings(const struct cli *cli, const struct pst_resource_changes *resource,
                          enum settings_step step, const char *subject);
+/* Warns of what the disk limit may delete once these copies of a mirror are promoted. */
+void cli_warn_of_promotion(const struct cli *cli, const struct str *copies, size_t count);
 
 #endif

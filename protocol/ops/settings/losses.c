@@ -46,9 +46,9 @@ static void note_replica_sizes(struct survey *survey, const struct describe_log_
     }
 }
 
-/* Appends a line for each topic that loses records at once. */
+/* Appends a line for each topic that loses records at once, or with `is_later` once the limit can be met. */
 static void list_limit_deletions(struct survey *survey, const struct describe_log_dirs_response_result *dir,
-                                 struct buf *to)
+                                 bool is_later, struct buf *to)
 {
     char size[UNITS_TEXT_BYTES];
     int count = 0;
@@ -56,11 +56,11 @@ static void list_limit_deletions(struct survey *survey, const struct describe_lo
     buf_reset(to);
     for (int32_t i = 0; i < dir->planned_deletions_count; i++) {
         const struct describe_log_dirs_response_deletion *it = &dir->planned_deletions[i];
-        int64_t bytes = it->size_bytes;
+        int64_t bytes = is_later ? it->later_bytes : it->size_bytes;
 
         if (bytes == 0)
             continue;
-        survey->digest ^= plan_digest_add(0, it->topic, bytes); /* in any order */
+        survey->digest ^= plan_digest_add((uint32_t)is_later, it->topic, bytes); /* in any order */
         if (count++ < LIMIT_TOPICS_SHOWN)
             buf_printf(to, "\n  %s of %.*s%s", units_format_size(bytes, size), STR_FORMAT(it->topic),
                        it->is_tiered           ? ", whose records stay in the bucket"
@@ -81,7 +81,7 @@ static void warn_of_dir_limit(struct survey *survey, const struct surveyed_broke
     for (int32_t i = 0; i < dir->planned_deletions_count; i++)
         deletes |= dir->planned_deletions[i].size_bytes > 0;
     needs_plan = disk_limit_needs_plan(dir->limit_bytes, dir->planned_limit_bytes, deletes);
-    survey->plan->needs_consent |= needs_plan;
+    survey->plan->needs_consent |= needs_plan || (broker->resumes && deletes);
     if (dir->total_bytes > 0 && dir->planned_limit_bytes >= dir->total_bytes)
         survey_warn(survey, dir->log_dir, 0,
                     "on broker %" PRId32
@@ -90,13 +90,18 @@ static void warn_of_dir_limit(struct survey *survey, const struct surveyed_broke
     if (!needs_plan && !broker->resumes)
         return;
     buf_init(&list, LIMIT_LIST_BYTES);
-    list_limit_deletions(survey, dir, &list);
+    list_limit_deletions(survey, dir, false, &list);
     survey_warn(survey, dir->log_dir, 0, "on broker %" PRId32 ", a limit of %s for %.*s deletes %s%.*s",
                 broker->id, units_format_size(dir->planned_limit_bytes, size), STR_FORMAT(dir->log_dir),
                 deletes ? "at once:" : "nothing now", STR_FORMAT(buf_view(&list)))
         ->is_limit_plan = true;
     if (dir->planned_obstacle.length > 0)
         survey_warn(survey, dir->log_dir, 0, "%.*s", STR_FORMAT(dir->planned_obstacle));
+    list_limit_deletions(survey, dir, true, &list);
+    if (list.length > 0)
+        survey_warn(survey, dir->log_dir, 0,
+                    "as soon as the limit can be met, which may be within seconds, it deletes up to:%.*s",
+                    STR_FORMAT(buf_view(&list)));
     buf_free(&list);
 }
 
@@ -166,6 +171,7 @@ struct keeping {
     int64_t limit[RULE_COUNT]; /* of the rules that are numbers */
     bool deletes, compacts, is_tiered;
     bool counts_from_arrival; /* the built-in retention also keeps records with old timestamps */
+    bool is_spared;           /* by the disk limit */
 };
 
 static struct keeping keeping_of(const struct survey *survey, const struct surveyed_broker *broker,
@@ -182,11 +188,14 @@ static struct keeping keeping_of(const struct survey *survey, const struct surve
     it.deletes = str_list_has(it.value[RULE_POLICY].text, STR_LITERAL("delete"));
     it.compacts = str_list_has(it.value[RULE_POLICY].text, STR_LITERAL("compact"));
     it.is_tiered = is_true_value(it.value[RULE_TIERING]) && !it.compacts;
+    it.is_spared = it.is_tiered || it.compacts || !it.deletes || is_true_value(it.value[RULE_DEAD_LETTERS]) ||
+                   disk_limit_spares(it.limit[RULE_AGE], it.limit[RULE_SIZE]) || topic->layout->is_internal ||
+                   (topic->is_promoted && !is_after);
     return it;
 }
 
 /* The other causes of a loss follow the rules. */
-enum { CAUSE_RESUMING = RULE_COUNT };
+enum { CAUSE_RESUMING = RULE_COUNT, CAUSE_LIMIT };
 
 /* What one cause takes from one topic, on the broker where it takes the most. */
 struct topic_loss {
@@ -215,6 +224,21 @@ static void lose_by_retention(struct topic_loss *loss, const struct keeping *aft
     loss->is_bound |= cause == CAUSE_RESUMING && after->counts_from_arrival;
 }
 
+/* The records that are older than the others that the limit may take go first. Returns false if the broker is
+ * known to have no limit. */
+static bool lose_by_disk_limit(struct topic_loss *loss, const struct surveyed_broker *broker)
+{
+    bool has_limit = broker->dirs == NULL;
+
+    for (int32_t i = 0; broker->dirs != NULL && i < broker->dirs->results_count; i++) {
+        has_limit |= broker->dirs->results[i].limit_bytes > 0;
+        if (broker->dirs->results[i].limit_bytes > 0 && broker->dirs->results[i].history_from_ms > 0)
+            loss->time_ms = max_i64(loss->time_ms, broker->dirs->results[i].history_from_ms);
+    }
+    loss->takes_any |= has_limit;
+    return has_limit;
+}
+
 static void find_topic_loss(const struct survey *survey, const struct surveyed_broker *broker,
                             const struct surveyed_topic *topic, int cause, struct topic_loss *loss)
 {
@@ -234,7 +258,10 @@ static void find_topic_loss(const struct survey *survey, const struct surveyed_b
     loss->is_bound |= cause == RULE_TOMBSTONES || cause == RULE_LAG;
     loss->is_unknown |=
         cause < RULE_COUNT && str_is_null(after.value[cause].text) && !str_is_null(before.value[cause].text);
-    if (loss->time_ms > old.time_ms || loss->bytes < old.bytes || loss->takes_any > old.takes_any)
+    if ((cause == CAUSE_LIMIT && before.is_spared && !after.is_spared && lose_by_disk_limit(loss, broker) &&
+         (old.broker == NULL || old.broker->dirs == NULL)) ||
+        (cause != CAUSE_LIMIT &&
+         (loss->time_ms > old.time_ms || loss->bytes < old.bytes || loss->takes_any > old.takes_any)))
         loss->broker = broker;
 }
 
@@ -297,6 +324,30 @@ static struct topic_loss *count_losses(const struct survey *survey, int cause)
 
 /* ---- the warnings ---- */
 
+static void warn_of_lost_protection(struct survey *survey, struct str topic, const struct topic_loss *loss,
+                                    const char *amount)
+{
+    const char *first =
+        loss->count <= 0
+            ? ""
+            : arena_printf(survey->plan->client.arena,
+                           "; about %" PRId64 " are older than the other topics reach back, and go first",
+                           loss->count);
+
+    survey->plan->needs_consent = true;
+    if (loss->broker->dirs == NULL)
+        survey_warn(survey, topic, loss->total,
+                    "if broker %" PRId32
+                    " has a disk limit, that may then delete %s of %.*s; the broker does not "
+                    "respond, or you lack DESCRIBE on the cluster",
+                    loss->broker->id, amount, STR_FORMAT(topic));
+    else
+        survey_warn(survey, topic, loss->total,
+                    "the disk limit then no longer spares %.*s, and may delete %s, also at once%s",
+                    STR_FORMAT(topic), amount, first != NULL ? first : "");
+}
+
+/* `change` is NULL for CAUSE_LIMIT. */
 static void warn_of_topic_loss(struct survey *survey, const struct surveyed_topic *topic, int cause,
                                const setting_change *change, const struct topic_loss *loss)
 {
@@ -311,6 +362,10 @@ static void warn_of_topic_loss(struct survey *survey, const struct surveyed_topi
     if (count > 0)
         snprintf(amount, sizeof amount, "%s %" PRId64 " record%s", is_bound ? "up to" : "about", count,
                  count == 1 ? "" : "s");
+    if (cause == CAUSE_LIMIT) {
+        warn_of_lost_protection(survey, name, loss, amount);
+        return;
+    }
     if (cause == CAUSE_RESUMING)
         warning = survey_warn(
             survey, name, count,
@@ -346,7 +401,7 @@ static void warn_of_cause(struct survey *survey, int cause, const setting_change
     for (size_t i = 0; survey->level != FROM_TOPIC && i < survey->broker_count; i++)
         is_unknown |= !survey->brokers[i].is_stopped &&
                       (survey->brokers[i].settings == NULL || survey->brokers[i].dirs == NULL);
-    if (is_unknown)
+    if (is_unknown && change != NULL)
         survey_warn(survey, change->name, 0, "changing %.*s may delete records that could not be counted",
                     STR_FORMAT(change->name));
 }
@@ -365,4 +420,13 @@ void survey_losses(struct survey *survey)
     }
     if (plan->resumes_cleanup)
         warn_of_cause(survey, CAUSE_RESUMING, survey_change_of(plan, STR_LITERAL(CLEANUP_PAUSED_KEY)));
+    warn_of_cause(survey, CAUSE_LIMIT, NULL);
+    for (size_t i = 0; i < survey->broker_count; i++) {
+        if (!survey->brokers[i].is_stopped)
+            continue;
+        survey->plan->needs_consent |= changes_disk_limit(survey);
+        survey_warn(survey, str_null(), 0,
+                    "broker %" PRId32 " is not running, so the plan lacks what it deletes after its start",
+                    survey->brokers[i].id);
+    }
 }

@@ -22,6 +22,7 @@ const struct keep_rule_name keep_rule_names[RULE_COUNT] = {
     [RULE_LAG] = {"min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms"},
     [RULE_TTL] = {"penstock.ttl.ms", ""},
     [RULE_TIERING] = {"remote.storage.enable", ""},
+    [RULE_DEAD_LETTERS] = {"errors.deadletterqueue.group.enable", ""},
 };
 
 /* ---- values ---- */
@@ -232,19 +233,21 @@ static bool add_surveyed_broker(struct survey *survey, int32_t id, bool is_stopp
 }
 
 /* Metadata lists only the brokers that run. The others show among the replicas. */
-static bool add_surveyed_topic(struct survey *survey, const struct metadata_response_topic *topic)
+static bool add_surveyed_topic(struct survey *survey, const struct metadata_response_topic *topic,
+                               bool is_promoted)
 {
     int64_t *bytes = arena_array(survey->plan->client.arena, (size_t)topic->partitions_count, sizeof *bytes);
     bool fits = bytes != NULL;
 
-    survey->topics[survey->topic_count++] = (struct surveyed_topic){topic, NULL, bytes};
+    survey->topics[survey->topic_count++] = (struct surveyed_topic){topic, NULL, bytes, is_promoted};
     for (int32_t i = 0; i < topic->partitions_count; i++)
         for (int32_t k = 0; k < topic->partitions[i].replica_nodes_count; k++)
             fits = fits && add_surveyed_broker(survey, topic->partitions[i].replica_nodes[k], true);
     return fits;
 }
 
-static enum kafka_error find_surveyed(struct survey *survey, bool has_topics)
+static enum kafka_error find_surveyed(struct survey *survey, bool has_topics, const struct str *copies,
+                                      size_t copy_count)
 {
     const struct settings_plan *plan = survey->plan;
     struct metadata_response found = {0};
@@ -259,8 +262,12 @@ static enum kafka_error find_surveyed(struct survey *survey, bool has_topics)
     for (int32_t i = 0; i < found.brokers_count; i++)
         fits = fits && add_surveyed_broker(survey, found.brokers[i].node_id, false);
     for (int32_t i = 0; fits && has_topics && i < found.topics_count; i++) {
-        if (survey->level == FROM_TOPIC || !found.topics[i].is_internal)
-            fits = add_surveyed_topic(survey, &found.topics[i]);
+        bool is_promoted = false;
+
+        for (size_t k = 0; k < copy_count; k++)
+            is_promoted |= str_equal(copies[k], found.topics[i].name);
+        if (copies != NULL ? is_promoted : survey->level == FROM_TOPIC || !found.topics[i].is_internal)
+            fits = add_surveyed_topic(survey, &found.topics[i], is_promoted);
     }
     if (survey->level == FROM_TOPIC && found.topics_count != 1)
         return error;
@@ -346,15 +353,16 @@ bool settings_may_delete(const struct settings_plan *plan)
                              survey_change_of(plan, STR_LITERAL(CLEANUP_PAUSED_KEY)) != NULL);
 }
 
-static void survey_cluster(struct settings_plan *plan)
+static void survey_cluster(struct settings_plan *plan, const struct str *copies, size_t copy_count)
 {
     struct survey survey = {.plan = plan,
                             .level = plan->resource_type == SETTINGS_OF_TOPIC ? FROM_TOPIC
                                      : plan->name.length > 0                  ? FROM_BROKER
                                                                               : FROM_CLUSTER,
                             .last_warning = &plan->warnings};
-    bool may_delete = settings_may_delete(plan);
-    enum kafka_error error = find_surveyed(&survey, may_delete || survey.level == FROM_TOPIC);
+    bool may_delete = copies != NULL || settings_may_delete(plan);
+    enum kafka_error error =
+        find_surveyed(&survey, may_delete || survey.level == FROM_TOPIC, copies, copy_count);
 
     if (error != KAFKA_NONE) {
         plan->error = plan->error != KAFKA_NONE ? plan->error : error;
@@ -379,8 +387,13 @@ bool settings_plan_make(struct settings_plan *plan)
 {
     if (settings_send(plan, true) || plan->error == KAFKA_TOPIC_AUTHORIZATION_FAILED ||
         plan->error == KAFKA_CLUSTER_AUTHORIZATION_FAILED)
-        survey_cluster(plan);
+        survey_cluster(plan, NULL, 0);
     return plan->error == KAFKA_NONE;
+}
+
+void settings_plan_promotion(struct settings_plan *plan, const struct str *copies, size_t count)
+{
+    survey_cluster(plan, copies, count);
 }
 
 bool settings_send(struct settings_plan *plan, bool validates_only)

@@ -72,6 +72,9 @@ bool settings_may_delete(const struct settings_plan *plan);
 /* Makes the plan for a topic or for brokers. Returns false, with `error`, if the change would be refused. A
  * user who only lacks the permission for the change still gets the plan. */
 bool settings_plan_make(struct settings_plan *plan);
+/* Makes a plan without changes, which warns of what the disk limit may delete once these copies of a mirror
+ * are promoted. */
+void settings_plan_promotion(struct settings_plan *plan, const struct str *copies, size_t count);
 /* Sends the changes, which need no plan. Returns false, with `error`, if nothing has changed or there is no
  * response. */
 bool settings_send(struct settings_plan *plan, bool validates_only);

@@ -15,6 +15,7 @@ enum keep_rule {
     RULE_LAG,
     RULE_TTL,
     RULE_TIERING,
+    RULE_DEAD_LETTERS,
     RULE_COUNT
 };
 
@@ -35,6 +36,7 @@ struct surveyed_topic {
     const struct metadata_response_topic *layout;
     const struct describe_configs_response_result *settings;
     int64_t *bytes; /* for each partition, of its largest replica, plus 1; 0: unknown */
+    bool is_promoted;
 };
 
 struct survey {

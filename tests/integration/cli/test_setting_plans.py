@@ -1,6 +1,8 @@
 """The command and the JSON API plan a change of settings or a deletion alike, on one node."""
 from tests.harness.admin import BROKER, alter
-from tests.harness.penstock import Broker, run
+from tests.harness.disk_limit import first_dir, set_limit
+from tests.harness.mirroring import Target, await_copy
+from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.setting_plans import Api, both_ways, set_on, value_on
 
 
@@ -32,6 +34,18 @@ def a_user_who_may_only_change_settings_is_warned() -> None:
     secured.stop()
 
 
+def a_promotion_says_what_the_limit_may_delete() -> None:
+    broker.cli("produce", "-t", "copied", stdin="record\n" * 5)
+    standby = Target(broker, topics="copied").start()
+    await_copy(broker, standby, "copied")
+    assert "limit" not in standby.mirror("promote", "--force").stderr
+    set_limit(standby, "10MB")
+    wait_for(lambda: "limit_bytes" in first_dir(standby), "the limit")
+    for flags in [], ["--execute"]:
+        assert "no longer spares copied, and may delete up to 5 records" in standby.mirror("promote", "--force", *flags).stderr
+    standby.stop()
+
+
 def limits_that_lock_every_client_out_do_not_apply() -> None:
     client = broker.client()
     for name, changes in (("", {"max.connections.per.ip.overrides": "127.0.0.1:100"}), ("1", {"max.connections.per.ip": "0"}),
@@ -44,6 +58,6 @@ def limits_that_lock_every_client_out_do_not_apply() -> None:
 broker = Broker("plans", http=True).start()
 try:
     run(*both_ways([broker]), the_settings_page_has_the_values_that_apply, a_user_who_may_only_change_settings_is_warned,
-        limits_that_lock_every_client_out_do_not_apply)
+        a_promotion_says_what_the_limit_may_delete, limits_that_lock_every_client_out_do_not_apply)
 finally:
     broker.kill()

@@ -2,6 +2,7 @@
 
 #include "broker/core/log/manager/limit_plan.h"
 #include "common/hashmap.h"
+#include "common/minmax.h"
 #include "common/text/disk_limit.h"
 
 #include <stdlib.h>
@@ -12,6 +13,8 @@ static int compare_planned_deletions(const void *a, const void *b)
 
     if (left->size_bytes != right->size_bytes)
         return left->size_bytes > right->size_bytes ? -1 : 1;
+    if (left->later_bytes != right->later_bytes)
+        return left->later_bytes > right->later_bytes ? -1 : 1;
     return str_compare(left->topic, right->topic);
 }
 
@@ -27,8 +30,12 @@ static bool sum_planned_deletions(const struct limit_plan *plan, struct arena *a
         const struct limit_choice *choice = &plan->choices[i];
         struct describe_log_dirs_response_deletion *sum = hashmap_get(by_topic, choice->topic);
         struct log_offsets offsets = log_offsets(choice->log);
+        int64_t later_bytes =
+            plan->spared_bytes > plan->limit_bytes
+                ? max_i64(log_size_bytes(choice->log) - choice->spared_bytes - choice->chosen_bytes, 0)
+                : 0;
 
-        if (choice->chosen_bytes == 0)
+        if (choice->chosen_bytes == 0 && later_bytes == 0)
             continue;
         if (sum == NULL) {
             sum = &sums[result->planned_deletions_count++];
@@ -37,6 +44,7 @@ static bool sum_planned_deletions(const struct limit_plan *plan, struct arena *a
             fits = !str_is_null(sum->topic) && hashmap_put(by_topic, choice->topic, sum) == PST_OK;
         }
         sum->size_bytes += choice->chosen_bytes;
+        sum->later_bytes += later_bytes;
         sum->loses_remote_part |= !choice->is_tiered && offsets.start < offsets.local_start;
     }
     hashmap_free(by_topic);
