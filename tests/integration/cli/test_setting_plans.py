@@ -22,12 +22,14 @@ def the_settings_page_has_the_values_that_apply() -> None:
 
 def a_user_who_may_only_change_settings_is_warned() -> None:
     secured = Broker("secured", ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
-                                 "sasl.enabled.mechanisms=SCRAM-SHA-512", "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"], http=True).start()
+                                 "sasl.enabled.mechanisms=SCRAM-SHA-512", "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"],
+                     http=True).start()
     secured.cli("users", "add", "ann", stdin="secret\n")
     secured.cli("produce", "-t", "hidden", stdin="record\n")
     for resource in ["topic", "hidden"], ["cluster"]:
         secured.cli("acls", "allow", "ann", "alter-configs", *resource)
-    for path, key, warning in ("/topics/hidden/settings", "retention.ms", "an unknown number of records of hidden"), ("/settings", "log.retention.ms", "could not be counted"):
+    for path, key, warning in (("/topics/hidden/settings", "retention.ms", "an unknown number of records of hidden"),
+                               ("/settings", "log.retention.ms", "could not be counted")):
         status, plan = secured.ask("PATCH", path, {"set": {key: "1h"}, "execute": True}, login="ann:secret")
         assert status == 200 and warning in plan["warnings"][0] and plan["settings"][0]["value"] == "3600000", plan
     assert secured.ask("GET", "/topics/hidden/deletion", login="ann:secret")[0] == 403
