@@ -32,7 +32,9 @@ static bool sum_planned_deletions(const struct limit_plan *plan, struct arena *a
         struct log_offsets offsets = log_offsets(choice->log);
         int64_t later_bytes =
             plan->spared_bytes > plan->limit_bytes
-                ? max_i64(log_size_bytes(choice->log) - choice->spared_bytes - choice->chosen_bytes, 0)
+                ? max_i64(log_size_bytes(choice->log) -
+                              log_bytes_above(choice->log, choice->bound.end_offset) - choice->chosen_bytes,
+                          0)
                 : 0;
 
         if (choice->chosen_bytes == 0 && later_bytes == 0)
