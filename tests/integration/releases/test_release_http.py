@@ -33,11 +33,20 @@ VARYING = {
     "/api/v1/connections": "connections total", "/api/v1/errors": "errors total totals", "*/settings": "text",
     "/api/v1/topics": "id bytes", "/api/v1/topics/t": "id", "/api/v1/groups*": "word trend digest", "/api/v1/queues": "status"}
 KEEPS_DEAD_LETTERS = {"rules": {"dead_retention_ms": -1}}
+INHERITED = {"log.flush.interval.ms": "9223372036854775807", "log.retention.minutes": "10080", "log.retention.ms": "604800000",
+             "log.roll.jitter.ms": "0", "log.roll.ms": "604800000"}
+STORE_SETTINGS = """crl.location key.password keystore.certificate.chain keystore.key keystore.location keystore.password keystore.type
+                    truststore.certificates truststore.location truststore.password truststore.type""".split()
+TOPIC_DEFAULTS = {"follower.replication.throttled.replicas": "", "leader.replication.throttled.replicas": "", "remote.log.copy.disable": "false",
+                  "remote.log.delete.on.disable": "false", "remote.storage.enable": "false"}
 RIGHT = {"GET /api/v1/settings": {"body": {"settings": {"errors.deadletterqueue.topic.name.prefix": {"read_only": False, "dynamic": True},
+                                                        **{name: {"value": value, "default": value} for name, value in INHERITED.items()},
+                                                        **{"ssl." + name: {"read_only": True, "dynamic": False} for name in STORE_SETTINGS},
                                                         "penstock.log.map.landing.enable": "(missing)",
                                                         "penstock.log.set.aside.retention.days": {"value": "-1", "default": "-1"},
                                                         "penstock.tier.backup.interval.ms": {"value": "60000", "default": "60000"},
                                                         "offsets.retention.minutes": {"value": "2147483647", "default": "2147483647"}}}},
+         "GET /api/v1/topics/t/settings": {"body": {"settings": {name: {"default": value} for name, value in TOPIC_DEFAULTS.items()}}},
          "PUT /api/v1/queues/made": {"body": KEEPS_DEAD_LETTERS}, "GET /api/v1/queues/made": {"body": KEEPS_DEAD_LETTERS},
          "GET /api/v1/queues": {"body": {"queues": [KEEPS_DEAD_LETTERS] * 2}},
          "GET /api/v1/topics": {"body": {"topics": [*[{}] * 6, {"name": "work.dead", "retention_ms": -1}, *[{}] * 2]}},
