@@ -81,6 +81,7 @@ JSON_API = below(
     Row("DELETE /topics/{new}", "DELETE Topic new or DELETE Cluster"),
     *(Row("GET /topics/{t}" + path, "DESCRIBE Topic t") for path in ("", "/partitions", "/rates")),
     Row("POST /topics/{t}/partitions/{0}", "ALTER Cluster", lambda broker: {"dir": broker.dir}),
+    Row("GET /topics/{t}/deletion", "DELETE Topic t"),
     Row("GET /topics/{t}/settings", "DESCRIBE_CONFIGS Topic t"),
     Row("PATCH /topics/{t}/settings", "ALTER_CONFIGS Topic t", {"set": {"max.message.bytes": "5000"}, "execute": True}),
     *(Row("GET /topics/{t}" + path, "READ Topic t") for path in (
