@@ -6,9 +6,9 @@
 
 bool is_secret_key(struct str key)
 {
-    static const char *const endings[] = {"password",  "secret",        "jaas.config",
-                                          ".token",    ".key",          ".key.pem",
-                                          "user.info", "initial.users", "oauthbearer.config"};
+    static const char *const endings[] = {
+        "password", "secret",    "jaas.config",   ".token",      ".key",
+        ".key.pem", "user.info", "initial.users", "scram.users", "oauthbearer.config"};
 
     for (size_t i = 0; i < ARRAY_LENGTH(endings); i++) {
         size_t length = strlen(endings[i]);
