@@ -144,7 +144,8 @@ static void assign_partitions(struct group_batch *batch, struct group_state *gro
         TAKE_MEMBERS(batch, group, from);                                                                    \
         (group)->assignor = (from)->assignor_name;                                                           \
         for (int32_t m = 0; m < (group)->member_count; m++) {                                                \
-            __auto_type topics = (from)->members[m].assignment.topic_partitions;                             \
+            __typeof__((from)->members->assignment.topic_partitions) topics =                                \
+                (from)->members[m].assignment.topic_partitions;                                              \
                                                                                                              \
             (group)->members[m].topics = (from)->members[m].subscribed_topic_names;                          \
             (group)->members[m].topic_count = (from)->members[m].subscribed_topic_names_count;               \
@@ -273,7 +274,7 @@ static bool describe_batch(struct group_batch *batch)
                   str_compare_elements);                                                                     \
         for (int32_t t = 0; t < (from)->topics_count; t++)                                                   \
             for (int32_t p = 0; p < (from)->topics[t].partitions_count; p++) {                               \
-                __auto_type found = &(from)->topics[t].partitions[p];                                        \
+                __typeof__((from)->topics->partitions) found = &(from)->topics[t].partitions[p];             \
                 struct partition_lag spare, *row = row_of_group(batch, group, (from)->topics[t].name,        \
                                                                 found->partition_index, &spare);             \
                                                                                                              \

@@ -9,7 +9,7 @@ from tests.harness.crc import crc32c
 from tests.harness.group_cases import SETTINGS, Site, cases_at
 from tests.harness.groups import GroupClient
 from tests.harness.http_api import plain_users
-from tests.harness.penstock import BUILD, Broker, run, wait_for
+from tests.harness.penstock import BUILD, Broker, durable_files, run, wait_for
 
 HOUR_MS = 3600 * 1000
 ROOT = "root:secret"
@@ -30,6 +30,30 @@ def the_time_lag_is_the_age_of_the_first_unread_record() -> None:
 def a_file_cannot_give_a_partition_two_offsets() -> None:
     done = site.run("groups reset-offsets backfill --from-file - --execute", "backfill,0,1\nbackfill,0,2\n")
     assert "two different offsets" in done.stderr and site.committed("backfill") == {("backfill", 0): 4}, done
+
+
+def a_damaged_digest_changes_nothing() -> None:
+    reset = {"to": "latest", "execute": True}
+    digest = broker.ask("POST", "/groups/backfill/offsets", {"to": "latest"}, login=ROOT)[1]["digest"]
+    for damaged in "", ".", "10", digest[:16], digest[:-1], digest + ".1", digest[:17] + "9", digest[:17] + "9" * 30, digest[:17] + "-1", "x" + digest:
+        assert broker.ask("POST", "/groups/backfill/offsets", reset | {"digest": damaged}, login=ROOT)[0] == 409, damaged
+    assert broker.ask("POST", "/groups/backfill/offsets", reset, login=ROOT)[0] == 409
+    assert site.committed("backfill") == {("backfill", 0): 4}
+
+
+def a_reset_that_cannot_be_written_is_no_success() -> None:
+    def reset() -> tuple[int, dict]:
+        return broker.ask("POST", "/groups/backfill/offsets", {"to": "latest", "execute": True, "digest": digest}, login=ROOT)
+    digest = broker.ask("POST", "/groups/backfill/offsets", {"to": "latest"}, login=ROOT)[1]["digest"]
+    broker.fail("fdatasync", durable_files("__consumer_offsets-*"), "EIO")
+    status, problem = reset()
+    assert status == 503 and "may still take effect" in problem["detail"], problem
+    broker.work()
+    broker.restart()
+    has_taken_effect = site.committed("backfill") == {("backfill", 0): 10}
+    assert reset()[0] == (409 if has_taken_effect else 200)
+    broker.restart()
+    assert site.committed("backfill") == {("backfill", 0): 10}
 
 
 def read_metrics(*words: str) -> list[str]:
@@ -81,5 +105,6 @@ broker = Broker("data", [*SETTINGS, "listeners=PLAINTEXT://127.0.0.1:0,USERS://1
                 http=True, faults=True).start()
 site = Site({1: broker}, broker.port_of("USERS"))
 run(*cases_at(site), the_time_lag_is_the_age_of_the_first_unread_record, a_file_cannot_give_a_partition_two_offsets,
-    many_groups_share_their_requests, a_queue_that_is_paused_or_waits_for_a_retry_is_healthy, a_redrive_has_no_lag_in_the_metrics)
+    many_groups_share_their_requests, a_queue_that_is_paused_or_waits_for_a_retry_is_healthy, a_redrive_has_no_lag_in_the_metrics,
+    a_damaged_digest_changes_nothing, a_reset_that_cannot_be_written_is_no_success)
 broker.stop()

@@ -66,8 +66,8 @@ static void put_group_facts(struct group_call *groups, const struct group_state 
     struct buf *to = &call->response_body;
     struct group_age age = group_lag_age(call->admin->api, lags, deadline_us);
     struct lag_series *history = series_lags(call->series);
-    struct lag_trend recent =
-        history == NULL ? (struct lag_trend){0} : lag_series_trend(history, group->name);
+    const struct lag_trend no_trend = {0};
+    struct lag_trend recent = history == NULL ? no_trend : lag_series_trend(history, group->name);
     struct lag_evidence evidence = {
         .total = lags->total,
         .has_members = group->member_count > 0,
