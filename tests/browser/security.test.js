@@ -205,7 +205,7 @@ test('abort a transaction, and find the client behind an error', () =>
     assert.match(await row(page, 'checkout-1').innerText(), /open.*closed 1 partition/s);
     await checkAccessibility(page);
     await button(page, 'Abort checkout-1').click();
-    await page.getByRole('dialog').getByText('If the producer is still running, stop it first').waitFor();
+    await page.getByRole('dialog').getByText('If this transaction ends in the meantime, nothing is aborted').waitFor();
     await page.getByRole('dialog').getByRole('textbox').fill('checkout-1');
     await submit(page, 'Abort');
     await page.getByText('No transaction that you may see is open').waitFor();
