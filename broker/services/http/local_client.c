@@ -1,5 +1,6 @@
 #include "broker/services/http/local_client.h"
 
+#include "broker/core/api/dispatch.h"
 #include "broker/core/metadata/quorum_state.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/other_brokers.h"
@@ -29,8 +30,15 @@ enum pst_status local_client_send(struct http_call *call, int16_t api_key, int16
 bool local_client_send_or_fail(struct http_call *call, int16_t api_key, int16_t version, const void *request,
                                void *ret_response)
 {
-    enum pst_status status = local_client_send(call, api_key, version, request, ret_response);
+    enum pst_status status;
 
+    if ((dispatch_find(api_key)->flags & API_FORWARDED) != 0 &&
+        quorum_state_of(call->admin->api->metadata).silence_us / 1000 > HEALTH_SILENCE_MS) {
+        http_problem(call, 503, NULL, NULL,
+                     "no controller is active, so nothing was changed: " NO_CONTROLLER_HELP);
+        return false;
+    }
+    status = local_client_send(call, api_key, version, request, ret_response);
     if (status == PST_OK)
         return true;
     if (status == PST_OUT_OF_RANGE) {
@@ -73,10 +81,7 @@ int http_status_of_error(enum kafka_error error)
 void http_kafka_problem(struct http_call *call, enum kafka_error error, struct str text, const char *field)
 {
     struct str message = text.length > 0 ? text : str_of(kafka_error_text(error));
-    bool lacks_controller = error == KAFKA_REQUEST_TIMED_OUT &&
-                            quorum_state_of(call->admin->api->metadata).silence_us / 1000 > HEALTH_SILENCE_MS;
 
-    http_problem(call, http_status_of_error(error), kafka_error_name(error), field, "%.*s%s",
-                 STR_FORMAT(message),
-                 lacks_controller ? "; no controller is active, so " NO_CONTROLLER_HELP : "");
+    http_problem(call, http_status_of_error(error), kafka_error_name(error), field, "%.*s",
+                 STR_FORMAT(message));
 }
