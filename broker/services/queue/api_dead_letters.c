@@ -1,6 +1,7 @@
 #include "broker/services/queue/api_dead_letters.h"
 
 #include "broker/core/options/options.h"
+#include "broker/core/request/env.h"
 #include "broker/services/admin/search/record_json.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"

@@ -3,6 +3,7 @@
 #include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/metadata/configs/queue_configs.h"
 #include "broker/core/metadata/configs/topic_links.h"
+#include "broker/core/request/env.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
 #include "broker/services/http/http_sender.h"
