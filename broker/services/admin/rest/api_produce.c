@@ -149,7 +149,10 @@ static bool read_produce_result(struct http_call *call, const struct produce_res
         return false;
     }
     if (part->error_code != KAFKA_NONE) {
-        http_kafka_problem(call, part->error_code, part->error_message, NULL);
+        http_kafka_problem(call, part->error_code,
+                           part->record_errors_count > 0 ? part->record_errors[0].batch_index_error_message
+                                                         : part->error_message,
+                           NULL);
         return false;
     }
     *ret_offset = part->base_offset;
@@ -298,9 +301,9 @@ void handle_post_record(struct http_call *call)
     if (!api_require(call, ACL_WRITE, ACL_TOPIC, call->values[0]) || !read_new_record(call, &record, parts))
         return;
     topic = api_topic(call);
-    if (topic == NULL || !set_key_and_value(call, &record, parts) ||
-        !check_changed_offset(call, topic, &record) || !place_scheduled_record(call, topic, &record) ||
-        !api_produce_record(call, topic, &record, &offset))
+    if (topic == NULL || !api_require_partition(call, topic, record.partition) ||
+        !set_key_and_value(call, &record, parts) || !check_changed_offset(call, topic, &record) ||
+        !place_scheduled_record(call, topic, &record) || !api_produce_record(call, topic, &record, &offset))
         return;
     json_open(&call->response_body, NULL, '{');
     json_put_number(&call->response_body, "partition", record.partition);

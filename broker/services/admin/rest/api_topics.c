@@ -111,8 +111,18 @@ const struct metadata_topic *api_topic(struct http_call *call)
         return NULL;
     topic = metadata_topic_find(image, name);
     if (topic == NULL)
-        http_kafka_problem(call, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, str_null(), NULL);
+        http_problem(call, 404, "UNKNOWN_TOPIC_OR_PARTITION", NULL, "there is no topic %.*s",
+                     STR_FORMAT(name));
     return topic;
+}
+
+bool api_require_partition(struct http_call *call, const struct metadata_topic *topic, int64_t partition)
+{
+    if (partition >= topic->partition_count)
+        http_problem(call, 404, "UNKNOWN_TOPIC_OR_PARTITION", "partition",
+                     "the topic has no partition %lld; its last one is %d", (long long)partition,
+                     topic->partition_count - 1);
+    return partition < topic->partition_count;
 }
 
 /* Responds with the topic and the operations that the user may perform on it. */

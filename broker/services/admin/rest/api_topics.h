@@ -13,5 +13,8 @@ void handle_post_topic(struct http_call *call);
 /* Returns the topic that the path's first "{}" names, valid until the call ends. Returns NULL, and ends
  * the call, if the topic does not exist or the user may not describe it. */
 const struct metadata_topic *api_topic(struct http_call *call);
+/* Returns false, and ends the call, if the number is above the topic's last partition. */
+MUST_CHECK bool api_require_partition(struct http_call *call, const struct metadata_topic *topic,
+                                      int64_t partition);
 
 #endif
