@@ -144,8 +144,19 @@ static struct where_term *parse_where_literal(struct where_parser *parser, struc
         term->kind == WHERE_COMPARE && term->outcomes != IS_EQUAL && !(term->outcomes & IS_UNLIKE);
     int order;
 
-    if (word.at[0] == '"' || word.at[0] == '\'')
-        return parse_quoted_literal(parser, term);
+    if (word.at[0] == '"' || word.at[0] == '\'') {
+        struct str rest = parser->rest;
+
+        if (parse_quoted_literal(parser, term) == NULL)
+            return NULL;
+        if (term->kind != WHERE_COMPARE || term->field.source < FIELD_OF_PARTITION ||
+            json_numbers_compare(term->literal, term->literal, &order))
+            return term;
+        parser->rest = rest;
+        return refuse_where(parser, term->field.source == FIELD_OF_TIMESTAMP
+                                        ? "expected a number, the milliseconds since 1970"
+                                        : "expected a number");
+    }
     if (json_numbers_compare(word, word, &order))
         term->literal_kind = LITERAL_NUMBER;
     else if (!is_ordering &&

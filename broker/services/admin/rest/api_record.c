@@ -3,6 +3,7 @@
 #include "broker/core/options/options.h"
 #include "broker/core/partition/chunk_wait.h"
 #include "broker/core/request/env.h"
+#include "broker/services/admin/rest/api_topics.h"
 #include "broker/services/admin/search/readable.h"
 #include "broker/services/admin/search/record_json.h"
 #include "broker/services/admin/search/record_scan.h"
@@ -182,6 +183,7 @@ static void resume_download(struct http_call *call, struct record_request *reque
 static void with_record(struct http_call *call, struct record_display *display, record_fn fn)
 {
     struct record_request request = {.display = display, .fn = fn, .download.call = call};
+    const struct metadata_topic *topic;
     struct record_scan scan;
     enum pst_status status;
 
@@ -193,6 +195,9 @@ static void with_record(struct http_call *call, struct record_display *display, 
         http_problem(call, 400, NULL, "isolation", ISOLATION_VALUES);
         return;
     }
+    topic = api_topic(call);
+    if (topic == NULL || !api_require_partition(call, topic, request.partition))
+        return;
     if (!open_record_scan(call, &request, &scan)) {
         http_problem(call, 404, "UNKNOWN_TOPIC_OR_PARTITION", NULL, "the partition does not exist");
         return;

@@ -27,8 +27,8 @@ static void add_source(struct search *search, const struct readable_range *range
         return;
     }
     search->held_back += range->high_watermark - high;
-    search->sources[search->source_count++] = (struct search_source){
-        .partition = range->partition, .low = range->start, .high = high, .returned = -1};
+    search->sources[search->source_count++] =
+        (struct search_source){.partition = range->partition, .low = range->start, .high = high};
 }
 
 static bool add_sources(struct search *search, const struct metadata_topic *topic)

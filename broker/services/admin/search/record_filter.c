@@ -179,19 +179,64 @@ static enum pst_status find_in_part(struct record_filter *filter, struct str byt
                         : find_in_bytes(filter, decode_json_strings(copy, bytes.length), wanted, regex);
 }
 
+/* Whether the text may come from JSON with the spaces that the console shows. */
+static bool has_display_spaces(struct str text)
+{
+    return text.length > 0 &&
+           (contains_bytes(text, STR_LITERAL(": ")) || contains_bytes(text, STR_LITERAL(", ")));
+}
+
+/* Searches JSON with one space after each colon and comma, and no other outside its strings. */
+static enum pst_status find_in_displayed_json(struct record_filter *filter, struct str bytes,
+                                              struct str wanted, struct regex *regex)
+{
+    struct str json = json_document_of(bytes);
+    struct buf *to = &filter->scratch;
+    bool is_in_string = false, is_escaped = false;
+    enum pst_status status;
+
+    if (json.length == 0 || (json.at[0] != '{' && json.at[0] != '['))
+        return PST_NOT_FOUND;
+    buf_reset_to(to, SCRATCH_BYTES_KEPT);
+    for (const char *at = json.at; at < json.at + json.length; at++) {
+        if (is_in_string || (unsigned char)*at > ' ')
+            buf_put_u8(to, (uint8_t)*at);
+        if (!is_in_string && (*at == ':' || *at == ','))
+            buf_put_u8(to, ' ');
+        is_in_string ^= *at == '"' && !is_escaped;
+        is_escaped = *at == '\\' && !is_escaped;
+    }
+    buf_put_u8(to, 0);
+    if (to->status != PST_OK)
+        return PST_FULL;
+    json = str_of_bytes(to->at, to->length - 1);
+    status = find_in_bytes(filter, json, wanted, regex);
+    if (status != PST_NOT_FOUND || !may_have_escapes(json))
+        return status;
+    return find_in_bytes(filter, decode_json_strings((char *)to->at, json.length), wanted, regex);
+}
+
 static enum pst_status find_in_key_or_value(struct record_filter *filter, const struct record *record,
                                             enum record_part part)
 {
     struct str wanted = part == RECORD_KEY ? filter->key : filter->value;
     struct regex *regex = part == RECORD_KEY ? filter->key_regex : filter->value_regex;
     enum pst_status status = find_in_part(filter, bytes_of_part(record, part), wanted, regex);
+    bool is_spaced = status == PST_NOT_FOUND && has_display_spaces(wanted);
     struct decoded decoded;
 
+    if (is_spaced && !str_is_null(bytes_of_part(record, part)))
+        status = find_in_displayed_json(filter, bytes_of_part(record, part), wanted, regex);
     if (status != PST_NOT_FOUND)
         return status;
-    decoder_run(filter->decoder, record, part, regex != NULL ? NULL : &(struct decode_focus){.text = wanted},
-                &decoded);
-    return decoded.problem != NULL ? PST_INVALID : find_in_bytes(filter, decoded.json, wanted, regex);
+    decoder_run(filter->decoder, record, part,
+                regex != NULL || is_spaced ? NULL : &(struct decode_focus){.text = wanted}, &decoded);
+    if (decoded.problem != NULL)
+        return PST_INVALID;
+    status = find_in_bytes(filter, decoded.json, wanted, regex);
+    if (status == PST_NOT_FOUND && is_spaced && !str_is_null(decoded.json))
+        status = find_in_displayed_json(filter, decoded.json, wanted, regex);
+    return status;
 }
 
 static enum pst_status find_in_headers(struct record_filter *filter, struct str raw_headers)

@@ -35,9 +35,9 @@ void record_filter_free(struct record_filter *filter);
 void record_filter_set_account(struct record_filter *filter, struct buf_account *account);
 bool record_filter_is_empty(const struct record_filter *filter);
 /* Returns whether the record matches. Key and value are searched as stored and, if that finds nothing,
- * with JSON escapes decoded and as the decoder's JSON. Also returns false, and increments `undecided`, if the
- * test is impossible: a record cannot be decoded, a path is applied to a value that is not JSON, or a size or
- * time limit is exceeded. */
+ * with JSON escapes decoded, as the decoder's JSON, and with the console's spaces. Also returns false, and
+ * increments `undecided`, if the test is impossible: a record cannot be decoded, a path is applied to a value
+ * that is not JSON, or a size or time limit is exceeded. */
 bool record_filter_matches(struct record_filter *filter, const struct record *record);
 
 #endif

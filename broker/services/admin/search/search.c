@@ -239,8 +239,7 @@ static void add_new_partitions(struct search *search, int32_t count)
     search->sources = sources;
     for (; search->partition_count < count; search->partition_count++) {
         if (search_wants_partition(search, search->partition_count))
-            sources[search->source_count++] =
-                (struct search_source){.partition = search->partition_count, .returned = -1};
+            sources[search->source_count++] = (struct search_source){.partition = search->partition_count};
     }
 }
 
@@ -284,12 +283,6 @@ bool search_continues(struct search *search)
 }
 
 /* ---- reading ---- */
-
-static bool is_in_search_range(const struct search *search, const struct record *record, int64_t from,
-                               int64_t end)
-{
-    return record->offset >= from && record->offset < end && record->timestamp_ms <= search->until_ms;
-}
 
 /* Ends the step once its time is over, also in the middle of a record: charges the quota, and lets other
  * users take their turns. Returns false if the test of this record has to be given up. */
@@ -345,6 +338,8 @@ static bool search_record(struct search *search, struct search_source *source,
     search->check.is_over = false;
     if (time_check_add(&search->check, RECORD_COST_BYTES + record->key.length + record->value.length))
         matches = record_filter_matches(&search->filter, record);
+    if (search->round != NULL && (record->offset >= source->tested_to) == search->newest)
+        search->filter.undecided = undecided; /* an earlier round has counted it */
     status = record_display_check(&search->display);
     if (status == PST_OK && matches && search->reason == NULL)
         status = fn(search, source, batch, record);
@@ -407,7 +402,10 @@ static bool read_batch(struct search *search, struct search_source *source, int6
            (status = next_searched_record(search, &records, is_resuming, &record)) == PST_OK) {
         next = record.offset + 1;
         is_resuming = false;
-        if (!is_in_search_range(search, &record, *offset, end))
+        if (record.offset < *offset || record.offset >= end)
+            continue;
+        search_note_time(search, source, record.timestamp_ms);
+        if (record.timestamp_ms > search->until_ms)
             continue;
         if (!decoder_is_ready(&search->display.decoder, &record)) {
             goes_on = false;
@@ -513,7 +511,7 @@ bool search_piece(struct search *search, struct search_source *source, int64_t *
     return true;
 }
 
-/* ---- oldest first ---- */
+/* ---- upwards, partition by partition ---- */
 
 static void search_forward(struct search *search)
 {
@@ -559,8 +557,8 @@ static void stream_records(struct search *search)
         http_stream_begin(search->call, "application/x-ndjson");
     if (search->newest && search->follow)
         search_tail(search);
-    if (search->newest)
-        search_newest(search);
+    if (search->newest || (search->source_count > 1 && !search->follow && search->export == EXPORT_NONE))
+        search_in_order(search);
     else if (search->reason == NULL)
         search_forward(search);
     check_access(search);

@@ -24,10 +24,13 @@ struct search_source {
     int32_t partition;
     int64_t low;
     int64_t high;
-    int64_t total;    /* the initial size of the range */
-    int64_t returned; /* newest-first: the lowest offset sent in this round, or -1 */
-    int64_t from;     /* newest-first: the offset at which this round started */
-    bool failed;      /* some records could not be read */
+    int64_t total; /* the initial size of the range */
+    /* for search_order.c; the first three describe the current round */
+    int64_t reached;   /* the offset at which the unread part begins or, if newest-first, ends */
+    int64_t postponed; /* the offset of the first match that is not sent, or -1 */
+    int64_t edge_rank; /* no unread record comes before this; INT64_MIN if that is not known */
+    int64_t tested_to; /* the furthest `reached` of all rounds */
+    bool failed;       /* some records could not be read */
     struct scan_trail trail;
     enum batch_state state; /* state of the batch that is being read */
 };
@@ -68,7 +71,7 @@ struct search {
     bool denied;            /* the permission or the credentials were revoked */
     uint64_t read_bytes;
     const char *reason;         /* why the search has ended; NULL while it runs */
-    struct search_round *round; /* only for a newest-first search */
+    struct search_round *round; /* only while it searches in order of time */
     size_t round_bytes;         /* of the round's lines */
 };
 
@@ -102,8 +105,10 @@ int64_t search_age_us(const struct search *search);
 /* Returns the bytes that all searches have read since startup. Thread: any. */
 uint64_t search_read_bytes(void);
 
-/* Searches for the newest records first. Defined in search_newest.c. */
-void search_newest(struct search *search);
+/* Searches in order of time across partitions. This and the next two are defined in search_order.c. */
+void search_in_order(struct search *search);
+/* Takes the timestamp of each record that a round reads, whether it matches or not. */
+void search_note_time(const struct search *search, struct search_source *source, int64_t time_ms);
 /* Starts a search with follow=1 as tail(1) does: sends the last records that a short search finds, the
  * newest last. They do not count against the limit. Afterwards the search is positioned at the end offsets
  * with which it started. */

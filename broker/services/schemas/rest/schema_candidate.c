@@ -101,6 +101,11 @@ static bool bind_candidate_reference(struct schema_call *call, struct schema_ref
         target = version_list_latest(schemas_of_subject(call->state, reference->subject), false);
     else
         target = schema_state_find(call->state, reference->subject, reference->version);
+    if (target == NULL && reference->version == -1)
+        return schema_fail(call, SR_BAD_SCHEMA,
+                           INVALID_SCHEMA_TEXT
+                           "it refers to subject '%.*s', which does not exist. Register that first.",
+                           STR_FORMAT(reference->subject));
     /* between two runs, another schema may have taken the place of the one that was parsed */
     if (target == NULL || target->is_deleted || (*id != 0 && *id != target->id))
         return schema_fail(call, SR_BAD_SCHEMA,
