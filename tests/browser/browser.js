@@ -35,7 +35,8 @@ function findChromium() {
 export async function startBrowser(usual) {
   const browser = await chromium.launch({
     executablePath: findChromium(),
-    args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update', '--disable-sync', '--no-first-run'],
+    args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update', '--disable-sync', '--no-first-run',
+      '--host-resolver-rules=MAP console.test 127.0.0.1'], // a name that, unlike localhost, is no secure context
   });
 
   /** Opens a view and runs the test in it.  `allowed`: what the browser may complain about, refusals a test makes. */

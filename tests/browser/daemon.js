@@ -19,22 +19,28 @@ const RECORDS = [
   { key: 'bytes', payload_base64: 'AAAAABH//gEC' },
 ];
 
-/** {console, port, command(...), post(...), stop()}: the page's address, the clients' port, and the command line and JSON API of this daemon. */
-export async function startDaemon(...more) {
-  const folder = mkdtempSync(join(process.env.PENSTOCK_TMP ?? tmpdir(), 'penstock-browser-'));
-  const settings = ['listeners=PLAINTEXT://127.0.0.1:0', 'penstock.http.listener=http://127.0.0.1:0', `log.dirs=${folder}`, ...more];
-  const daemon = spawn(`${BUILD}/penstockd`, settings.flatMap((setting) => ['--set', setting]), { stdio: ['ignore', 'ignore', 'pipe'] });
-  const ended = new Promise((resolve) => daemon.on('exit', resolve));
-  const seen = {};
+/** Returns {child, ended, console, broker} once the daemon is ready. */
+async function launch(settings) {
+  const child = spawn(`${BUILD}/penstockd`, settings.flatMap((setting) => ['--set', setting]), { stdio: ['ignore', 'ignore', 'pipe'] });
+  const seen = { child, ended: new Promise((resolve) => child.on('exit', resolve)) };
   const log = [];
-  for await (const line of createInterface({ input: daemon.stderr })) {
+  for await (const line of createInterface({ input: child.stderr })) {
     log.push(line);
     seen.console ??= /console\.ready address=(\S+)/.exec(line)?.[1];
     seen.broker ??= /daemon\.ready .*address=(\S+)/.exec(line)?.[1];
     if (seen.broker) break;
   }
   if (!seen.broker) throw new Error(`penstockd has not started:\n${log.join('\n')}`);
-  daemon.stderr.resume();
+  child.stderr.resume();
+  return seen;
+}
+
+/** {console, port, command(...), post(...), signal(name), restart(signal), stop()}: the page's address, the clients' port, and the
+ * command line and JSON API of this daemon.  A restart keeps the page's address. */
+export async function startDaemon(...more) {
+  const folder = mkdtempSync(join(process.env.PENSTOCK_TMP ?? tmpdir(), 'penstock-browser-'));
+  const settings = ['listeners=PLAINTEXT://127.0.0.1:0', 'penstock.http.listener=http://127.0.0.1:0', `log.dirs=${folder}`, ...more];
+  let seen = await launch(settings);
   const command = (args, input = '') => execFileSync(`${BUILD}/penstock`, args, { input, encoding: 'utf8', env: { ...process.env, PENSTOCK_BROKER: seen.broker } });
   return {
     console: seen.console,
@@ -45,9 +51,15 @@ export async function startDaemon(...more) {
       if (!response.ok) throw new Error(await response.text());
       return response.json();
     },
+    signal: (name) => seen.child.kill(name),
+    async restart(signal) {
+      seen.child.kill(signal);
+      await seen.ended;
+      seen = await launch([...settings, `penstock.http.listener=${new URL(seen.console).origin}`]);
+    },
     async stop() {
-      daemon.kill('SIGTERM');
-      await ended;
+      seen.child.kill('SIGTERM');
+      await seen.ended;
       rmSync(folder, { recursive: true });
     },
   };

@@ -12,15 +12,25 @@ export const useDaemon = () => useContext(Daemon).data || {};
 
 // for responses without a message, such as a proxy's
 const STATUSES = {
-  413: 'This is too large to be sent over HTTP. Use the penstock command.',
+  413: 'This is too large to be sent from the console. Use the penstock command.',
   502: 'The proxy does not reach the broker.',
   504: 'The proxy got no response from the broker.',
 };
 
+// Some messages also address the callers of the API or of the command, which means nothing in a form.
+const FOR_OTHERS = [
+  [/^invalid request body \(see \S+\): (?:(\w+): (?=\1 ))?/, ''],
+  [/^(\w+)_ms must be/, (_, name) => `The ${name.replaceAll('_', ' ')} must be`],
+  [/(, because of|, but not) acls\[\d+\]/, (_, words) => (words === ', but not' ? ', but not all' : '')],
+  [' (--prefix, or prefix: true)', ''],
+  [/ \(HTTP authenticates as listener \S+ does\), in cluster \S+$/, ''],
+];
+const forForm = (message) => message && FOR_OTHERS.reduce((text, [part, words]) => text.replace(part, words), message);
+
 /** A failed request, with the broker's error message.  The status is 0 if no response came. */
 export class Problem extends Error {
   constructor(status, body, challenge) {
-    super(body.detail || body.message || body.title || STATUSES[status] || `The request failed with HTTP status ${status}.`);
+    super(forForm(body.detail) || body.message || body.title || STATUSES[status] || `The request failed with HTTP status ${status}.`);
     this.status = status;
     this.title = body.title;
     this.code = body.code;
@@ -50,6 +60,14 @@ export const usesOwnRegistry = (daemon) => daemon.has_registry && !daemon.uses_o
 /** Whether the built-in registry stores its schemas in this topic. */
 export const isRegistryTopic = (daemon, topic) => topic === '_schemas' && daemon.has_registry;
 
+/** Adds this broker's address to a command of `penstock` that connects to it, unless that is the command's default. */
+export function withBroker(command, { addresses }) {
+  const { host, port } = addresses?.find(({ protocol }) => protocol === 'PLAINTEXT') ?? addresses?.[0] ?? {};
+  const isDefault = port === 9092 && ['localhost', '127.0.0.1'].includes(host);
+  if (!host || isDefault || !/(^|\| )penstock (?!certs|cluster promote)/.test(command)) return command;
+  return `${command} -b ${host.includes(':') ? `'[${host}]:${port}'` : `${host}:${port}`}`;
+}
+
 export const registryUrl = () => new URL('registry', location.origin + location.pathname).href;
 
 const isOffered = ({ can_write }, operation) => can_write !== false || operation.startsWith('DESCRIBE');
@@ -76,6 +94,8 @@ function sessionSecret() {
 
 /** Returns what read(response, renew) returns.  It fails after `ms` without a response; renew() starts that time again. */
 async function request(path, { signal, headers, ...options }, ms, read) {
+  // the browser would resolve such a segment, and send the request to another path
+  if (/(^|\/)\.\.?(\/|$)/.test(path.split('?')[0])) throw new Problem(400, { detail: 'A name must not be "." or "..".' });
   const control = new AbortController();
   let timer = 0;
   const renew = () => {

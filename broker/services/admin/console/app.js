@@ -104,7 +104,8 @@ function useKeys(showHelp) {
   const [off, setOff] = useState(localStorage.getItem(KEYS_OFF) != null);
   useEffect(() => {
     const press = (event) => {
-      const typing = event.target.closest('input, textarea, select, dialog');
+      // leaving a page that is a form would throw its text away
+      const typing = event.target.closest('input, textarea, select, dialog') || (PLACES[event.key] && document.querySelector('form.column'));
       if (off || typing || event.ctrlKey || event.altKey || event.metaKey) return;
       if (event.key === '?') showHelp();
       else if (event.key === '/') document.querySelector('[data-find]')?.focus();

@@ -40,7 +40,7 @@ function show({ source, source_problem, groups_problem, may_hide_groups, copies,
   const rows = [...copies].sort((a, b) => ORDER.indexOf(a.state) - ORDER.indexOf(b.state)).slice(0, ROWS_MAX);
   const problems = [...rows.filter((copy) => copy.problem), ...refused].slice(0, ROWS_MAX);
   return html`
-    ${source && html`<p class="outcome dim">This cluster copies topics from ${source}. Clients can read a copy, but not write to it.</p>`}
+    ${source && html`<p class="outcome dim">This cluster copies topics from ${source}. ${copies.length > 0 && copies.every((copy) => copy.state === 'promoted') ? 'All copies are promoted, so clients can write to them.' : 'Clients can read a copy, but not write to it until it is promoted.'}</p>`}
     ${source_problem && html`<p class="note bad">The source cannot be read: ${source_problem}</p>`}
     ${groups_problem && html`<p class="note bad">The offsets of groups are not copied: ${groups_problem}</p>`}
     ${copies.some((copy) => copy.at_risk) && html`<p class="note bad">A compacted copy is behind by half of delete.retention.ms or more, and stops if it falls behind by the whole time. Raise that setting at the source.</p>`}

@@ -1,6 +1,6 @@
 // Components that the screens share.
 import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
-import { changesSent, isRegistryTopic, query, reloadPage, useDaemon, useTopic, usesOwnRegistry } from './api.js';
+import { changesSent, isRegistryTopic, query, reloadPage, useDaemon, useTopic, usesOwnRegistry, withBroker } from './api.js';
 import { NONE, ago, bytes, count, hexWords, plural, rate, readFramed, retention, span, time } from './text.js';
 
 /** Builds a URL such as "#/topics/a%2Fb?find=x". */
@@ -61,7 +61,7 @@ export const Tile = ({ name, to, hint, children }) => html`<div>
   <dd>${children}${hint && html`<small>${hint}</small>`}</dd>
 </div>`;
 
-/** Shows the error of a failed request, with the broker's message unchanged. */
+/** Shows the error of a failed request. */
 export const Refused = ({ problem, again }) =>
   problem &&
   html`<div class="note bad" role="alert">
@@ -78,10 +78,13 @@ export function Loaded({ from, children }) {
   `;
 }
 
-export const Empty = ({ children, command }) => html`<div class="empty">
-  <p>${children}</p>
-  ${[command].flat().map((line) => line && html`<pre><code>${line}</code></pre>`)}
-</div>`;
+export function Empty({ children, command }) {
+  const daemon = useDaemon();
+  return html`<div class="empty">
+    <p>${children}</p>
+    ${[command].flat().map((line) => line && html`<pre><code>${withBroker(line, daemon)}</code></pre>`)}
+  </div>`;
+}
 
 /** A table.  Columns: {title, cell(row), name?: the sort key, number?, less?: hidden on narrow screens (1 first, then 2),
  * wide?: wraps long strings, most?: takes the remaining width, buttons?: holds the row's actions}. */
@@ -438,7 +441,7 @@ function Relaying({ of: { delivery, copy, partitions } }) {
 
 /** The heading, key figures and tabs of a topic's pages. */
 export function TopicHead({ topic, tab, actions }) {
-  const { about, at, may } = useTopic(topic, true);
+  const { about, at, problem, may } = useTopic(topic, true);
   const facts = about ?? {};
   const hasDeadLetters = topic.startsWith('dlq.') || facts.links?.some(({ setting }) => setting === 'errors.deadletterqueue.topic.name');
   const tabs = [
@@ -454,6 +457,7 @@ export function TopicHead({ topic, tab, actions }) {
   ];
   return html`
     <${Heading} path=${[['Topics', '#/topics']]} title=${tab === 'Records' ? topic : `${topic}: ${tab}`} actions=${actions}>${topic}<//>
+    ${problem?.status === 404 && about && html`<p class="note bad">This topic has been deleted.</p>`}
     <dl class="facts key-figures">
       <div><dt>Size</dt><dd>${bytes(facts.bytes)}</dd></div>
       ${facts.remote_bytes > 0 && html`<div><dt>In the bucket</dt><dd>${bytes(facts.remote_bytes)}</dd></div>`}
@@ -474,10 +478,14 @@ export function TopicHead({ topic, tab, actions }) {
 /** Marks a record that read_committed consumers do not get. */
 export const TransactionState = ({ of }) => of.transaction && html` <${Badge} kind="warn">${of.transaction}<//>`;
 
-/** Shows the beginning of a key or value, or a badge if it is null or empty. */
+/** Whether penstock.http.records=false withholds the content of this key or value. */
+export const isHidden = (part) => part != null && part.text == null && part.base64 == null;
+
+/** Shows the beginning of a key or value, or a badge if it is null, empty or hidden. */
 export function Preview({ part }) {
   if (part == null) return html`<${Badge}>null<//>`;
   if (part.bytes === 0) return html`<${Badge}>empty<//>`;
+  if (isHidden(part)) return html`<${Badge}>hidden<//>`;
   const framed = readFramed(part);
   const text = framed?.text ?? part.text;
   const schema = framed && html`<${Badge}>${framed.text == null && 'possibly '}schema ${framed.schema}<//> `;

@@ -1,6 +1,6 @@
 // Sends one record, new or a copy of another.
-import { html, useState } from './preact.js';
-import { api, get, registryUrl, seesCluster, send, useDaemon, usePolled, useTopic, usesOwnRegistry } from './api.js';
+import { html, useLayoutEffect, useRef, useState } from './preact.js';
+import { api, get, query, readLines, registryUrl, seesCluster, send, useDaemon, usePolled, useTopic, usesOwnRegistry, withBroker } from './api.js';
 import { Copy, Empty, Field, Loaded, Refused, TopicHead, go, link, useAction, useRead } from './parts.js';
 import { TYPES, splitVersion } from './schema_text.js';
 import { indentJson, shellWord, toBase64 } from './text.js';
@@ -20,23 +20,62 @@ function toForm(part, isOneLine = false) {
 }
 const contentOf = ({ kind, content, crlf }) => (kind === 'null' ? null : kind === 'text' && crlf ? content.replaceAll('\n', '\r\n') : content);
 
-/** A key or value that was decoded with a registry's schema is edited as JSON, and keeps its bytes in `original`. */
-function toDecodedForm(part) {
+/** Returns "SUBJECT@VERSION" for a schema's GUID, which a request to produce does not take, or '' if the registry lacks it. */
+const findVersion = (guid) => get(api`registry/schemas/ids/${guid}/versions`).then(([one]) => (one ? `${one.subject}@${one.version}` : ''), () => '');
+
+/** A key or value that was decoded with a registry's schema is edited as JSON.  `original` keeps that JSON and the `stored` bytes. */
+async function toDecodedForm(part, isOwnRegistry) {
   const { decoded, schema } = part ?? {};
-  const original = toForm(part);
-  if (!decoded || !schema || decoded.cut || decoded.guessed || part.problem) return original;
-  const fields = { json: indentJson(decoded.json) ?? decoded.json, schema: /^\d+$/.test(schema) ? schema : '', type: decoded.format === 'protobuf' ? decoded.type : '' };
-  return { ...original, ...fields, kind: 'json', branches: decoded.branches, original: { ...original, ...fields } };
+  if (!decoded || !schema || decoded.cut || decoded.guessed || part.problem) return toForm(part);
+  const named = /^\d+$/.test(schema) ? schema : isOwnRegistry ? await findVersion(schema) : '';
+  const fields = { content: indentJson(decoded.json) ?? decoded.json, schema: named, type: decoded.format === 'protobuf' ? decoded.type : '' };
+  return { ...fields, kind: 'json', branches: decoded.branches, original: { ...fields, format: decoded.format.toUpperCase(), stored: toForm(part) } };
 }
 
 /** An unchanged copy is sent as its bytes, because encoding may give others. */
-const asSent = (part) => (part.kind === 'json' && part.original && ['json', 'schema', 'type'].every((name) => part[name] === part.original[name]) ? part.original : part);
+const asSent = (part) => (part.kind === 'json' && part.original && ['content', 'schema', 'type'].every((name) => part[name] === part.original[name]) ? part.original.stored : part);
+
+const asBase64 = (part) => (part.kind === 'base64' || part.kind === 'null' ? contentOf(part) : toBase64(contentOf(part)));
+
+/** Returns the text that these bytes are, or undefined. */
+function textOf(base64) {
+  try {
+    const text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(Uint8Array.from(atob(base64), (c) => c.charCodeAt(0)));
+    const part = toForm({ text });
+    return part.kind === 'text' && !/[\0-\x08]/.test(text) ? part : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Shows the same content as another kind.  Where that is impossible the field is empty, and `before` keeps the content. */
+function convert(shown, kind) {
+  const part = shown.content === '' && shown.before ? shown.before : shown;
+  const rest = { ...part, kind, crlf: false, before: undefined };
+  if (part.kind === kind) return part;
+  if (kind === 'base64') return { ...rest, content: asBase64(asSent(part)) ?? '' };
+  if (kind === 'json' && part.original && asBase64(part) === asBase64(part.original.stored)) return { ...rest, content: part.original.content };
+  const text = kind !== 'null' && (part.kind === 'base64' ? textOf(part.content) : part);
+  return text ? { ...rest, content: text.content, crlf: text.crlf } : { ...rest, content: '', before: part };
+}
 
 function toApi(part) {
   if (part.kind !== 'json') return part.kind === 'null' ? null : { [part.kind]: contentOf(part) };
   const schema = part.schema?.trim();
   const choice = schema && (/^\d+$/.test(schema) ? { schema_id: Number(schema) } : splitVersion(schema));
-  return { json: part.json ?? part.content, type: part.type || undefined, branches: part.branches, ...choice };
+  return { json: part.content, type: part.type || undefined, branches: part.branches, ...choice };
+}
+
+/** Says what encoding an edited copy changes besides the edit. */
+function describeEncoding(name, part, headers) {
+  const header = `__${name}_schema_id`;
+  if (asSent(part).kind !== 'json' || !part.original) return '';
+  return [
+    !part.schema.trim() && `The edited ${name} gets the topic's latest schema, unless you name another.`,
+    headers.some((one) => one.name === header) && `The edited ${name} begins with its schema's ID, so the header ${header} is left out.`,
+    part.original.format === 'JSON' && `The edited ${name} is sent as compact JSON, without its spaces and \\u escapes.`,
+    part.original.format === 'PROTOBUF' && /"\d+":/.test(part.content) && 'Fields that are only a number are unknown to the schema, and may change their encoding.',
+  ].filter(Boolean).join(' ');
 }
 
 // the headers of dead letters from share groups, Spring and Kafka Connect
@@ -52,29 +91,36 @@ function originOf({ headers }) {
   return { topic: valueOf(`${prefix}topic`).text, partition: /^\d+$/.exec(partition?.decoded?.json ?? partition?.text)?.[0] ?? '' };
 }
 
-function Content({ name, topic, part, rows, onChange }) {
+function Content({ name, topic, part, headers, rows, onChange }) {
   const isJson = part.kind === 'json';
-  const field = isJson && part.original ? 'json' : 'content';
+  const encoding = describeEncoding(name.toLowerCase(), part, headers);
   const set = (change) => onChange({ ...part, ...change });
   return html`<fieldset>
     <legend>${name}</legend>
     <div class="row">
       ${[['text', 'Text'], ['json', 'JSON with a schema'], ['null', 'Null'], ['base64', 'Bytes (base64)']].map(
-        ([kind, label]) => html`<label class="check"><input type="radio" name=${name} checked=${part.kind === kind} onChange=${() => set({ kind })} /> ${label}</label>`,
+        ([kind, label]) => html`<label class="check"><input type="radio" name=${name} checked=${part.kind === kind} onChange=${() => onChange(convert(part, kind))} /> ${label}</label>`,
       )}
     </div>
-    ${part.kind !== 'null' && html`<textarea aria-label=${name} rows=${Math.max(rows, Math.min(16, part[field].split('\n').length))} spellcheck="false"
-      value=${part[field]} onInput=${(e) => set({ [field]: e.target.value })}></textarea>`}
+    ${part.kind !== 'null' && html`<textarea aria-label=${name} rows=${Math.max(rows, Math.min(16, part.content.split('\n').length))} spellcheck="false"
+      value=${part.content} onInput=${(e) => set({ content: e.target.value, before: undefined })}></textarea>`}
     ${isJson && html`<div class="pair">
       <${Field} label="Schema: ID or SUBJECT@VERSION"><input placeholder=${`${topic}-${name.toLowerCase()}@latest`} value=${part.schema ?? ''} onInput=${(e) => set({ schema: e.target.value })} /><//>
       <${Field} label="Message, for Protobuf"><input placeholder="the first" value=${part.type ?? ''} onInput=${(e) => set({ type: e.target.value })} /><//>
     </div>`}
+    ${encoding && html`<p class="outcome dim">${encoding}</p>`}
   </fieldset>`;
 }
 
 function Headers({ headers, onChange }) {
   const set = (i, change) => onChange(headers.map((header, at) => (at === i ? { ...header, ...change } : header)));
-  return html`<fieldset>
+  const fieldset = useRef(null);
+  const known = useRef(headers.length);
+  useLayoutEffect(() => {
+    if (headers.length > known.current) fieldset.current.querySelector('.row:last-of-type input').focus();
+    known.current = headers.length;
+  }, [headers.length]);
+  return html`<fieldset ref=${fieldset}>
     <legend>Headers</legend>
     ${headers.map(({ name, value }, i) => html`<div class="row">
       <input aria-label=${`Name of header ${i + 1}`} placeholder="name" value=${name} onInput=${(e) => set(i, { name: e.target.value })} />
@@ -104,7 +150,6 @@ function command({ topic, partition, key, value, headers }, broker, registry) {
     else record[part.kind === 'base64' ? `${name}_base64` : name] = contentOf(part);
     if (part.kind === 'json') record[name === 'key' ? 'key_branches' : 'value_branches'] = part.branches;
   };
-  const asBase64 = (part) => (part.kind === 'text' ? toBase64(part.content) : contentOf(part));
   put('key', key);
   put('payload', value);
   if (headers.some((header) => header.value.kind === 'base64')) record.headers_base64 = headers.flatMap((header) => [toBase64(header.name), asBase64(header.value)]);
@@ -128,12 +173,15 @@ const looksLikeJson = ({ kind, content }) => kind === 'text' && /^\s*[{[]/.test(
 function findDoubt(record, examples) {
   const plain = ['value', 'key'].find((name) => examples[name] && record[name].kind === 'text');
   if (plain) return `The topic's ${plain}s have a schema (${TYPES[examples[plain].schema_type]}), but this ${plain} is plain text. Consumers that expect the schema will fail on it.`;
+  const keepsSchema = ({ kind, schema, original }) => original && (kind === 'base64' || (kind === 'json' && schema && schema === original.schema));
+  const other = ['value', 'key'].find((name) => examples[name] && keepsSchema(record[name]) && record[name].original.format !== examples[name].schema_type);
+  if (other) return `The topic's ${other}s are ${TYPES[examples[other].schema_type]}, but this ${other} is ${TYPES[record[other].original.format]}. Consumers that expect the topic's schema will fail on it.`;
   if (looksLikeJson(record.value) && indentJson(record.value.content) == null) return 'The value looks like JSON but is not valid JSON.';
   return undefined;
 }
 
 const getExamples = (topic) => get(api`topics/${topic}/examples`);
-const isTruncated = (record) => [record.key, record.value, ...record.headers.map((header) => header.value)].some((part) => part?.cut);
+const partsOf = (record) => [record.key, record.value, ...record.headers.map((header) => header.value)];
 
 /** A copy stays in its partition, or returns to its origin's, unless the key has changed. */
 function defaultPartition(record, { key, places }) {
@@ -181,17 +229,18 @@ function Form({ initial }) {
   if (ambiguous) return html`<p class="note" role="alert">The record was sent, with a warning: ${ambiguous.warning}. <a href=${ambiguous.href}>Show the record</a></p>`;
   return html`<form class="column" onSubmit=${submit}>
     ${initial.places && html`<div>
-      <${Field} label="To topic"><input required spellcheck="false" value=${record.topic} onInput=${(e) => set({ topic: e.target.value, partition: null })} /><//>
+      <${Field} label="To topic"><input required spellcheck="false" value=${record.topic} onInput=${(e) => set({ topic: e.target.value })} /><//>
       ${origin && origin.topic !== topic && html`<button type="button" class="link" onClick=${chooseOrigin}>Choose ${origin.topic}, where this dead letter came from, and remove the error headers</button>`}
     </div>`}
-    <${Content} name="Key" topic=${topic} rows="1" part=${record.key} onChange=${(key) => set({ key })} />
-    <${Content} name="Value" topic=${topic} rows="6" part=${record.value} onChange=${(value) => set({ value })} />
+    <${Content} name="Key" topic=${topic} headers=${record.headers} rows="1" part=${record.key} onChange=${(key) => set({ key })} />
+    <${Content} name="Value" topic=${topic} headers=${record.headers} rows="6" part=${record.value} onChange=${(value) => set({ value })} />
     <${Headers} headers=${record.headers} onChange=${(headers) => set({ headers })} />
     <${Field} label="Partition" hint="Leave empty to choose by key"><input type="number" min="0" value=${outgoing.partition} onInput=${(e) => set({ partition: e.target.value })} /><//>
     ${warned && html`<p class="note" role="alert">${warned} Send it anyway?</p>`}
     <${Refused} problem=${produce.problem} />
+    ${produce.problem?.isUnknown && html`<p><a href=${link(['topics', topic])} target="_blank">Look for the record in ${topic}</a></p>`}
     <div class="buttons">
-      <button class="main" disabled=${produce.busy}>${warned ? 'Send anyway' : 'Send'}</button>
+      <button class="main" disabled=${produce.busy}>${produce.problem?.isUnknown ? 'Send a second time' : warned ? 'Send anyway' : 'Send'}</button>
       <${Copy} text=${command(outgoing, broker, registry)}>Copy as command<//>
     </div>
   </form>`;
@@ -204,19 +253,34 @@ async function newRecord(topic) {
   return { topic, key: fromExample(key) ?? NULL, value: fromExample(value) ?? TEXT, headers: [] };
 }
 
-async function copyRecord(topic, position) {
+const COPY_BYTES_MAX = 1 << 20; // the most that a search returns of a key, value or header
+
+async function copyRecord(topic, position, daemon) {
+  if (daemon.shows_records === false) throw new Error('This console does not show records (penstock.http.records), so it cannot resend one.');
   const [partition, offset] = position.split('/');
-  const record = await get(api`topics/${topic}/records/${partition}/${offset}?isolation=read_uncommitted`);
-  if (isTruncated(record)) throw new Error('This record is too large to be sent from here. Use: penstock consume -J … | penstock produce -J');
+  let record = await get(api`topics/${topic}/records/${partition}/${offset}?isolation=read_uncommitted`);
+  if (partsOf(record).some((part) => part?.cut || part?.decoded?.cut) && !partsOf(record).some((part) => part?.bytes > COPY_BYTES_MAX)) {
+    const whole = { partition, from: offset, until: Number(offset) + 1, max_bytes: COPY_BYTES_MAX, isolation: 'read_uncommitted' };
+    await readLines(api`topics/${topic}/records` + query(whole), undefined, (line) => (record = line.record ?? record));
+  }
+  if (partsOf(record).some((part) => part?.cut)) {
+    const room = 2 * record.bytes;
+    const commands = [
+      `penstock consume ${topic} -p ${partition} -o ${offset} -c 1 -J${record.transaction ? ' -X isolation.level=read_uncommitted' : ''}`,
+      `penstock produce -J -t ${topic} -p ${partition} -X max.request.size=${room} -X buffer.memory=${2 * room}`,
+    ];
+    throw new Error(`This record is too large to be sent from here. This command sends it again:\n${commands.map((one) => withBroker(one, daemon)).join(' | ')}`);
+  }
   const headers = record.headers.map(({ name, value }) => ({ name, value: toForm(value, true) }));
-  return { topic, places: [{ topic, partition }, originOf(record)], key: toDecodedForm(record.key), value: toDecodedForm(record.value), headers };
+  const [key, value] = await Promise.all([record.key, record.value].map((part) => toDecodedForm(part, usesOwnRegistry(daemon))));
+  return { topic, places: [{ topic, partition }, originOf(record)], key, value, headers };
 }
 
 export function Produce({ names: [topic], values: { copy } }) {
-  const { can_write } = useDaemon();
+  const daemon = useDaemon();
   const { about, may } = useTopic(topic, false);
-  const refusal = can_write === false ? 'This console is read-only (penstock.http.write).' : !copy && about && !may('WRITE') && 'Producing needs the permission WRITE on this topic.';
-  const start = useRead(copy ?? '', () => (copy ? copyRecord(topic, copy) : newRecord(topic)));
+  const refusal = daemon.can_write === false ? 'This console is read-only (penstock.http.write).' : !copy && about && !may('WRITE') && 'Producing needs the permission WRITE on this topic.';
+  const start = useRead(copy ?? '', () => (copy ? copyRecord(topic, copy, daemon) : newRecord(topic)));
   return html`
     <${TopicHead} topic=${topic} tab="Produce" />
     ${refusal ? html`<${Empty}>${refusal}<//>` : html`<${Loaded} from=${start}>${(initial) => html`<${Form} initial=${initial} />`}<//>`}

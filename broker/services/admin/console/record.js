@@ -8,7 +8,7 @@ import { ANY, RecordFacts, RecordParts, formatsOf } from './record_view.js';
 export function OneRecord({ names: [topic, partition, offset], values }) {
   const path = api`topics/${topic}/records/${partition}/${offset}`;
   const polled = usePolled(path + query({ ...ANY, ...formatsOf(values) }), false);
-  const { can_write } = useDaemon(); // the copy may go to any topic
+  const { can_write, shows_records } = useDaemon(); // the copy may go to any topic
   const [zone] = useZone();
   const { previous, next } = polled.data || {};
   // compaction and transactions leave gaps, so the neighbour is searched for
@@ -21,11 +21,12 @@ export function OneRecord({ names: [topic, partition, offset], values }) {
   const actions = html`
     ${previous != null && html`<button type="button" disabled=${step.busy} onClick=${() => step.run(`newest:${partition}=${offset}`)}>Previous</button>`}
     ${next != null && html`<button type="button" disabled=${step.busy} onClick=${() => step.run(`at:${partition}=${next}`)}>Next</button>`}
-    ${can_write && polled.data && html`<a class="button" href=${link(['topics', topic, 'produce'], { copy: `${partition}/${offset}` })}>Resend…</a>`}
+    ${can_write && shows_records && polled.data && html`<a class="button" href=${link(['topics', topic, 'produce'], { copy: `${partition}/${offset}` })}>Resend…</a>`}
   `;
   return html`
     <${Heading} path=${[['Topics', '#/topics'], [topic, link(['topics', topic])]]} title=${`${topic} ${partition}/${offset}`} actions=${actions}>Partition ${partition}, offset ${offset}<//>
     <${Refused} problem=${step.problem} />
+    ${shows_records === false && html`<p class="intro">This console does not show the content of records (penstock.http.records).</p>`}
     <${Loaded} from=${polled}>${(record) => html`<${RecordFacts} record=${record} zone=${zone} /><${RecordParts} record=${record} path=${path} />`}<//>
   `;
 }

@@ -1,8 +1,8 @@
 // The form of a record search, and its dialogs for columns and export.
-import { html, useLayoutEffect, useState } from './preact.js';
+import { html, useState } from './preact.js';
 import { api, query } from './api.js';
 import { Download } from './download.js';
-import { Dialog, Field, FormDialog, go, link, options } from './parts.js';
+import { Dialog, Field, FormDialog, go, link, options, useForm } from './parts.js';
 import { fieldsOf, splitFields } from './record_json.js';
 import { fromInput, toInput } from './record_time.js';
 import { FORMATS, treeOf } from './record_view.js';
@@ -14,28 +14,24 @@ const RARE = ['until', 'partition', 'header', 'match', 'path', 'equals', 'isolat
 
 const inputOf = (position, zone) => (/^t\d+$/.test(position) ? toInput(Number(position.slice(1)), zone) : '');
 
-/** Converts URL parameters to the form's initial values. */
-function readForm(values, zone) {
-  const from = values.from ?? 'newest';
-  const at = inputOf(from, zone);
-  const offset = /^\d+$/.test(from) ? from : '';
-  return { ...values, start: at ? 'time' : offset ? 'offset' : from, at, offset, end: inputOf(values.until, zone) };
+const isOffset = (position) => /^\d+$/.test(position);
+
+/** Converts URL parameters to the form's values, except for the times, which depend on the zone. */
+function readForm(values) {
+  const { from = 'newest', until } = values;
+  return { ...values, start: /^t\d+$/.test(from) ? 'time' : isOffset(from) ? 'offset' : from, offset: isOffset(from) ? from : '', before: isOffset(until) ? until : '' };
 }
 
-function writeForm({ start, at, offset, end, ...values }, zone) {
+function writeForm({ start, at, offset, end, before, ...values }, zone) {
   const from = start === 'time' ? (at ? `t${fromInput(at, zone)}` : 'newest') : start === 'offset' ? offset || 'oldest' : start;
-  const until = end ? `t${fromInput(end, zone) + 999}` : /^\d+$/.test(values.until) ? values.until : null; // includes the whole second
-  return { ...values, from: from === 'newest' ? null : from, until };
+  const until = before || (end && `t${fromInput(end, zone) + 999}`); // includes the whole second
+  return { ...values, from: from === 'newest' ? null : from, until, follow: null };
 }
 
 export function Search({ topic, values, zone, runs, stop, again }) {
-  const [form, setForm] = useState(readForm(values, zone));
-  const shown = JSON.stringify(values);
-  useLayoutEffect(() => setForm(readForm(values, zone)), [shown, zone]); // a normal effect would run a frame later, and erase text typed in between
-  const set = (name) => (event) => {
-    const { value } = event.target; // read the value now, because the state update runs after the event
-    setForm((old) => ({ ...old, [name]: value }));
-  };
+  const [typed, , change] = useForm(readForm(values), JSON.stringify(values));
+  const form = { at: inputOf(values.from, zone), end: inputOf(values.until, zone), ...typed };
+  const set = (name) => (event) => change({ [name]: event.target.value });
   const submit = (event) => {
     event.preventDefault();
     const to = link(['topics', topic], writeForm(form, zone));
@@ -44,23 +40,23 @@ export function Search({ topic, values, zone, runs, stop, again }) {
   };
   const text = (name, label, hint) => html`<${Field} label=${label}><input name=${name} value=${form[name] ?? ''} placeholder=${hint} autocomplete="off" spellcheck=${false} data-find=${name === 'value' ? '' : undefined} onInput=${set(name)} /><//>`;
   const choice = (name, label, texts) => html`<${Field} label=${label}><select value=${form[name] in texts ? form[name] : Object.keys(texts)[0]} onChange=${set(name)}>${options(texts)}</select><//>`;
-  const moment = (name, label, required) => html`<${Field} label=${`${label} (${zone})`}><input type="datetime-local" step="1" max="9999-01-01T00:00" required=${required} value=${form[name]} onInput=${set(name)} /><//>`;
+  const moment = (name, label, required) => html`<${Field} label=${label}><input type="datetime-local" step="1" max="9999-01-01T00:00" required=${required} value=${form[name]} onInput=${set(name)} /><//>`;
   return html`<form class="search" onSubmit=${submit}>
     <div class="tools">
       ${choice('start', 'Start from', form.start in STARTS ? STARTS : { ...STARTS, [form.start]: 'Where the search paused' })}
-      ${form.start === 'time' && moment('at', 'Time', true)}
+      ${form.start === 'time' && moment('at', `Time (${zone})`, true)}
       ${form.start === 'offset' && html`<${Field} label="Offset"><input inputmode="numeric" pattern="[0-9]+" required value=${form.offset} onInput=${set('offset')} /><//>`}
       ${text('value', 'Value contains')}
       ${text('key', 'Key contains')}
       ${text('where', 'Filter', "for example: total > 100 and city = 'Oslo'")}
       <button class="main">Search</button>
       ${runs && html`<button type="button" onClick=${stop}>Stop</button>`}
-      ${!runs && !values.follow && html`<a class="button" href=${link(['topics', topic], { ...values, from: null, until: null, follow: 1 })}>Follow</a>`}
+      ${!runs && html`<a class="button" href=${link(['topics', topic], { ...writeForm(form, zone), from: null, until: null, follow: 1 })}>Follow</a>`}
     </div>
     <details class="more" open=${RARE.some((name) => values[name])}>
       <summary>More filters</summary>
       <div class="tools">
-        ${moment('end', 'Until')}
+        ${isOffset(values.until) ? text('before', 'Before offset') : moment('end', `Until (${zone}), inclusive`)}
         ${text('partition', 'Partitions', 'for example: 0,1')}
         ${text('header', 'Header', 'name or name:value')}
         ${choice('match', 'Match as', { '': 'Plain text', regex: 'Regular expression' })}
@@ -71,7 +67,7 @@ export function Search({ topic, values, zone, runs, stop, again }) {
       </div>
       <small>
         A filter compares fields of the value (<code>items[*].sku</code>), <code>key</code>, <code>header.NAME</code>, <code>partition</code>, <code>offset</code>
-        ${' or '}<code>timestamp</code> with <code>${'= != < <= > >= contains matches exists'}</code>, and joins them with <code>and or not</code>.
+        ${' or '}<code>timestamp</code> (in ms) with <code>${'= != < <= > >= contains matches exists'}</code>, and joins them with <code>and or not</code>.
         Searches are case-sensitive. To ignore case, begin a regular expression with (?i).
       </small>
     </details>
@@ -106,7 +102,8 @@ export function ExportDialog({ topic, values, onClose }) {
   const pathOf = (format) => `${api`topics/${topic}/records`}${query({ ...values, from, follow: null, limit: null, export: format })}`;
   return html`<${Dialog} title="Export" onClose=${onClose}>
     <form>
-      <p>The file has all records that match this search, also those that are not loaded here, with whole keys and values. If it lacks any, its last line says so.</p>
+      <p>The file has all records that match this search, also those that are not loaded here, with whole keys and values. If it lacks any, its last line says so.
+        The records of different partitions are not in order of time.</p>
       <p class="dim">In CSV, times are in UTC, and text that a spreadsheet would run as a formula gets a ' in front.</p>
       <div class="buttons">
         <${Download} class="button" path=${pathOf('jsonl')}>Download JSON lines<//>

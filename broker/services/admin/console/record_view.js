@@ -2,7 +2,7 @@
 import { html, useRef, useState } from './preact.js';
 import { query, useDaemon, usesOwnRegistry } from './api.js';
 import { Download } from './download.js';
-import { Badge, Copy, Preview, Table, TransactionState, link } from './parts.js';
+import { Badge, Copy, Preview, Table, TransactionState, isHidden, link } from './parts.js';
 import { JsonLine, JsonTree, parseJson } from './record_json.js';
 import { offsetName, timeIn } from './record_time.js';
 import { NONE, ago, bytes, count, hexDump, toBase64 } from './text.js';
@@ -39,7 +39,7 @@ const formatName = ({ format, guessed }) => (FORMATS[format] ?? 'Internal record
 /** Names the format of a value, since Avro and plain JSON look alike once they are decoded. */
 export function formatOf(part) {
   if (part?.decoded) return part.decoded.format === 'json' && part.schema ? 'JSON Schema' : formatName(part.decoded);
-  if (!part?.bytes) return NONE;
+  if (!part?.bytes || isHidden(part)) return NONE;
   if (part.text == null) return 'Binary';
   return treeOf(part) ? 'Plain JSON' : 'Text';
 }
@@ -59,7 +59,7 @@ function Part({ title, part, path, Title }) {
   const tree = useMemo(() => treeOf(part), [part]);
   const linksSchema = usesOwnRegistry(useDaemon());
   const heading = html`<${Title}>${title}<//>`;
-  if (part == null || (part.bytes === 0 && !tree && !part.problem)) return html`<div class="part">${heading}<${Preview} part=${part} /></div>`;
+  if (part == null || isHidden(part) || (part.bytes === 0 && !tree && !part.problem)) return html`<div class="part">${heading}${part?.bytes > 0 && html`<span class="dim">${bytes(part.bytes)}</span>`}<${Preview} part=${part} /></div>`;
   const ways = [tree && 'JSON', part.text != null && 'Text', 'Bytes'].filter(Boolean);
   const way = ways.includes(chosen) ? chosen : ways[0];
   const { decoded } = part;
@@ -115,7 +115,7 @@ export function RecordParts({ record, path, inList }) {
         { title: 'Name', wide: true, cell: (h) => h.name },
         { title: 'Value', wide: true, most: true, cell: (h) => html`<${HeaderValue} part=${h.value} />` },
         { title: 'Size', number: true, less: 2, cell: (h) => h.value && bytes(h.value.bytes) },
-        { title: 'Download', cell: (h) => h.value && html`<${Download} path=${`${path}/headers/${h.i}${query(ANY)}`} aria-label=${`Download ${h.name}`}>Download<//>` },
+        { title: 'Download', cell: (h) => h.value && !isHidden(h.value) && html`<${Download} path=${`${path}/headers/${h.i}${query(ANY)}`} aria-label=${`Download ${h.name}`}>Download<//>` },
       ]} />`}
   `;
 }

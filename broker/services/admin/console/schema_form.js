@@ -27,10 +27,11 @@ const getLatest = (subject) => get(api`registry/subjects/${subject}/versions/lat
 
 /** @param {{is_compatible: boolean, messages: string[], latest: Version | null, request: Schema}} props */
 function Verdict({ is_compatible, messages, latest, request }) {
+  const bad = messages[0]?.startsWith('Invalid schema') ? 'The schema is invalid.' : 'The schema is incompatible.';
   const good = latest ? 'The schema is compatible.' : 'The schema is valid, and the subject is new.';
   return html`
     <div class=${`note verdict ${is_compatible ? 'ok' : 'bad'}`} role="status">
-      <b>${is_compatible ? good : 'The schema is incompatible.'}</b>${messages.map((message) => html`<p>${message}</p>`)}
+      <b>${is_compatible ? good : bad}</b>${messages.map((message) => html`<p>${message}</p>`)}
     </div>
     ${latest && html`<${Difference} before=${latest} after=${request} />`}
   `;
@@ -48,8 +49,8 @@ function SchemaForm({ subject, start }) {
     setVerdict({ ...found, form, request, latest: await getLatest(name) });
   };
   const register = async () => {
-    await send('POST', api`registry/subjects/${name}/versions`, toRequest(form));
-    go(subjectLink(await send('POST', api`registry/subjects/${name}`, toRequest(form)))); // an older version may have this schema
+    await send('POST', api`registry/subjects/${name}/versions`, toRequest(form), 'repeatable');
+    go(subjectLink(await send('POST', api`registry/subjects/${name}`, toRequest(form), 'preview'))); // an older version may have this schema
   };
   const action = useAction((/** @type {() => Promise<void>} */ step) => step());
   const submit = (/** @type {SubmitEvent} */ event) => {

@@ -21,7 +21,7 @@ const SIZES = { 1000000: 'MB', 1000000000: 'GB' };
 
 const numberOrNull = (text) => (text === '' ? null : Number(text));
 
-function Create({ onClose }) {
+export function Create({ onClose }) {
   const { alone } = useDaemon();
   const [form, bind] = useForm({ name: '', partitions: '', replicas: '', insync: '', policy: '', age: '', ageUnit: '86400000', size: '', sizeUnit: '1000000000' });
   const deletes = form.policy !== 'compact';
