@@ -6,12 +6,16 @@
 #include <openssl/err.h>
 #include <openssl/pkcs12.h>
 #include <openssl/provider.h>
+#include <unistd.h>
 
-#define BAG_DEPTH_MAX 8
-#define CONVERT_KEY   "openssl pkcs8 -topk8 -provider legacy -provider default -in OLD -out NEW"
-#define CONVERT_STORE "keytool -importkeystore -srckeystore OLD -destkeystore NEW"
+#define BAG_DEPTH_MAX  8
+#define CONVERT_KEY    "openssl pkcs8 -topk8 -provider legacy -provider default -in OLD -out NEW"
+#define CONVERT_STORE  "keytool -importkeystore -srckeystore OLD -destkeystore NEW"
 
 /* ---- legacy ciphers ---- */
+
+/* An image has the provider among its own libraries, so that it works on any base image. */
+#define IMAGE_PROVIDER "/usr/share/penstock/lib/legacy.so"
 
 /* Until 2021 Java encrypted stores with ciphers that OpenSSL keeps in its legacy provider.  They are allowed
  * here and nowhere else. */
@@ -26,8 +30,9 @@ static bool legacy_ciphers_open(struct legacy_ciphers *ciphers)
     if (ciphers->library == NULL)
         return false;
     ciphers->usual = OSSL_PROVIDER_load(ciphers->library, "default");
-    if (shared_libraries_are_loadable())
-        ciphers->legacy = OSSL_PROVIDER_load(ciphers->library, "legacy"); /* some systems leave it out */
+    if (shared_libraries_are_loadable()) /* some systems leave the provider out */
+        ciphers->legacy = OSSL_PROVIDER_load(ciphers->library,
+                                             access(IMAGE_PROVIDER, F_OK) == 0 ? IMAGE_PROVIDER : "legacy");
     return ciphers->usual != NULL;
 }
 

@@ -16,8 +16,7 @@ import functools, glob, gzip, hashlib, io, json, os, shutil, subprocess, sys, ta
 from datetime import datetime, timezone
 from typing import Any
 
-from libraries import (LEGACY_PROVIDER, OWN_LIBRARIES, OWN_LOADER, SYSROOT, image_libraries, machine_of, output_of, packages_of, system_libraries,
-                       system_path)
+from libraries import OWN_LIBRARIES, OWN_LOADER, SYSROOT, image_libraries, machine_of, output_of, packages_of, system_libraries, system_path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 USER = 65532
@@ -146,11 +145,8 @@ def third_party_licences(programs: str) -> bytes:
 
 
 def add_libraries(layer: Layer, programs: str) -> None:
-    names = image_libraries(programs)
-    libraries = {OWN_LIBRARIES + os.path.basename(name): system_path(name) for name in names}
+    libraries = {OWN_LIBRARIES + os.path.basename(name): system_path(name) for name in image_libraries(programs)}
     layer.copy(libraries)
-    provider = next(name for name in names if name.endswith(LEGACY_PROVIDER))  # OpenSSL looks for it only below /usr
-    layer.link("usr/" + provider.removeprefix("usr/"), "/" + OWN_LIBRARIES + os.path.basename(provider))
     layer.link(OWN_LOADER, next(os.path.basename(path) for path in libraries if "/ld-linux" in path))
 
 

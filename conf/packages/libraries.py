@@ -6,7 +6,6 @@ MACHINES = {62: "amd64", 183: "arm64"}  # e_machine of an ELF file
 TRIPLETS = {"amd64": "x86_64-linux-gnu", "arm64": "aarch64-linux-gnu"}
 OWN_LIBRARIES = "usr/share/penstock/lib/"  # IMAGE_LIBDIR of the Makefile
 OWN_LOADER = OWN_LIBRARIES + "ld.so"
-LEGACY_PROVIDER = "ossl-modules/legacy.so"
 
 
 def output_of(*command: str) -> str:
@@ -45,7 +44,7 @@ def machine_of(programs: str) -> str:
 def image_libraries(programs: str) -> list[str]:
     """Returns the system_libraries of the images' two programs, with those that they load for S3, Kerberos and older key stores."""
     machine = machine_of(programs)
-    loaded = [find_library(name, machine) for name in ("libcurl.so.4", "libgssapi_krb5.so.2", LEGACY_PROVIDER)]
+    loaded = [find_library(name, machine) for name in ("libcurl.so.4", "libgssapi_krb5.so.2", "ossl-modules/legacy.so")]
     return [*loaded, *system_libraries([programs + "/penstockd", programs + "/penstock", *map(system_path, loaded)], machine)]
 
 

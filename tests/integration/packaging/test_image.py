@@ -82,6 +82,30 @@ def any_user_keeps_data_on_the_volumes_of_other_images():
     assert "/var/lib/kafka/data is not on a volume" in out, out
 
 
+def any_user_keeps_an_existing_volume_and_closes_it_to_others():
+    """1.0.0 has left its files readable for all. The volume has the image's owner, or root and Kubernetes' fsGroup."""
+    image = Image("latest")
+    for user, owner, mode in ("65532:65532", "65532:65532", "777"), ("1000:1000", "65532:65532", "777"), ("1000650000:0", "0:0", "2775"):
+        out = image.run(START + """
+data=$ROOT/var/lib/penstock
+readable() { setpriv --reuid 4242 --regid 4242 --clear-groups grep -rlas --exclude=out private-record . || true; }
+chown %s $data
+chmod %s $data
+start
+echo private-record | $run penstock produce -t t
+stop >/dev/null
+chmod -R o+rX $data
+cd $data
+[ -n "$(readable)" ]
+: >$log
+start
+$run penstock consume -t t -o beginning -e
+echo "others read: $(readable)."
+stop
+""" % (owner, mode), user=user)
+        assert out.startswith("private-record\nothers read: .\n") and "ERROR" not in out, (user, out)
+
+
 def listeners_follow_the_advertised_ones():
     image = Image("latest")
     out = image.run(START + "start\n" + round_trip("-b localhost:29092") + "$run penstock cluster ping -b localhost:9092\nstop",
@@ -232,6 +256,7 @@ if missing or not all(os.path.exists(os.path.join(BUILD, folder, "penstock")) fo
     sys.exit(77)
 run(make, the_daemon_serves_in_an_image_of_limited_size, a_mounted_file_overrides_the_values_of_the_image,
     any_user_keeps_data_on_the_volumes_of_other_images, listeners_follow_the_advertised_ones, the_image_has_the_licences_of_what_it_bundles,
+    any_user_keeps_an_existing_volume_and_closes_it_to_others,
     a_topic_in_an_overlays_lower_layer_can_be_recreated, only_a_container_names_localhost_as_the_consoles_address,
     only_other_containers_are_told_the_host_name, start_scripts_find_their_commands,
     the_image_reaches_s3_with_its_ca_certificates, a_static_program_says_that_it_cannot_reach_s3, the_image_has_kerberos,
