@@ -40,7 +40,7 @@ AREAS = {
                    "*/test_*_lag.* */test_metrics.py */test_promtool.py */test_losses.py"),
     "link": Area("protocol/link protocol/link_entry.h", "integration/library/*.c unit/broker/core/peers */test_silent_bootstrap.py fuzz/fuzz_client.c"),
     "decode": Area("protocol/decode", """unit/protocol/decode integration/registry */test_record_*coding.py */test_protobuf_records.py
-                   */test_record_search.py */test_conditions.py fuzz/fuzz_record_filter.c */test_avro_round_trip.py
+                   */test_record_search.py */test_search_order.py */test_conditions.py fuzz/fuzz_record_filter.c */test_avro_round_trip.py
                    */test_schema_examples.py */test_cli_records.py fuzz/fuzz_avro.c fuzz/fuzz_decoder.c fuzz/fuzz_protobuf.c fuzz/fuzz_schema.c"""),
     "net": Area("broker/core/net", "integration/protocol */test_listeners.py */test_data_path.py */test_tls_* */test_stall.py"),
     "request": Area("broker/core/api broker/core/request broker/core/service",

@@ -38,7 +38,7 @@ def records_are_found():
     assert offsets(found(broker.get("/topics/t/records?from=oldest&path=%24.n&equals=8"))[0]) == [(0, 4)]
     assert offsets(found(broker.get("/topics/t/records?value=x7"))[0]) == [(1, 3)]
     assert offsets(found(broker.get("/topics/t/records?match=regex&value=x1%5B3-4%5D"))[0]) == [(0, 7), (1, 6)]
-    assert offsets(found(broker.get("/topics/t/records?from=t1016"))[0]) == [(0, 8), (0, 9), (1, 8), (1, 9)]
+    assert offsets(found(broker.get("/topics/t/records?from=t1016"))[0]) == [(0, 8), (1, 8), (0, 9), (1, 9)]
     assert offsets(found(broker.get("/topics/t/records?from=8&until=9"))[0]) == [(0, 8), (1, 8)]
     assert offsets(found(broker.get("/topics/t/records?from=oldest&until=t1001"))[0]) == [(0, 0), (1, 0)]
     assert found(broker.get("/topics/t/records?from=end"))[0] == []

@@ -1,6 +1,6 @@
 // Health, traffic and charts.
 import { html, useContext, useState } from './preact.js';
-import { Daemon, seesCluster, usePolled } from './api.js';
+import { Daemon, seesCluster, usePolled, withBroker } from './api.js';
 import { Badge, Chart, Copy, Heading, Loaded, OneBroker, Tile, link } from './parts.js';
 import { ago, byteRate, bytes, count, describeOpenListeners, percent, plural, rate, seconds, span, timeUntilFull, zoneName } from './text.js';
 
@@ -10,9 +10,14 @@ const WORST = ['bad', 'warn', 'ok'];
 export const Nowhere = () => html`<${Heading}>Page not found<//><p>The console has no such page. <a href="#/">Overview</a></p>`;
 
 function FirstSteps({ commands }) {
+  const { data } = useContext(Daemon);
+  const [Create, setCreate] = useState(null);
+  const open = () => import('./topics.js').then((topics) => setCreate(() => topics.Create));
   return html`<section class="empty">
     <h2>Getting started</h2>
-    ${commands.map((command) => html`<div class="command"><pre><code>${command}</code></pre><${Copy} text=${command} /></div>`)}
+    ${data.can_write && html`<p><button type="button" class="main" onClick=${open}>Create topic</button></p>`}
+    ${Create && html`<${Create} onClose=${() => setCreate(null)} />`}
+    ${commands.map((command) => withBroker(command, data)).map((command) => html`<div class="command"><pre><code>${command}</code></pre><${Copy} text=${command} /></div>`)}
   </section>`;
 }
 

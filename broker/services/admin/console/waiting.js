@@ -63,7 +63,7 @@ function Reschedule({ topic, record, change, onClose }) {
 
 /** @param {{topic: string, search: Search, reload: () => void}} props */
 function SearchForm({ topic, search, reload }) {
-  const [form, bind] = useForm({ id: search.id ?? '', partition: search.partition ?? '', offset: search.offset ?? '' });
+  const [form, bind] = useForm({ id: search.id ?? '', partition: search.partition ?? '', offset: search.offset ?? '' }, query(search));
   /** @param {Event} event */
   const submit = (event) => {
     const wanted = form.id ? { id: form.id } : form;
