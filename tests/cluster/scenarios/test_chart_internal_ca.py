@@ -16,8 +16,8 @@ API_VERSIONS = bytes.fromhex("0000000a 0012 0000 00000001 ffff")
 
 
 def make_company_certificates():
-    names = "subjectAltName=" + ",".join("IP:" + address for address in ADDRESSES)
-    for name, more in ("ca", ""), *((name, "-CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE -addext " + names) for name in ("kafka", "employee")):
+    signed = "-CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE -addext subjectAltName=" + ",".join("IP:" + each for each in ADDRESSES)
+    for name, more in ("ca", ""), ("kafka", signed), ("employee", signed):
         command = "openssl req -x509 -newkey rsa:2048 -nodes -keyout {0}.key -out {0}.crt -subj /CN={0} {1}".format(name, more)
         subprocess.run(command.split(), cwd=TMP, check=True, capture_output=True)
     return {key: Path(TMP, name).read_text() for key, name in (("ca.crt", "ca.crt"), ("tls.crt", "kafka.crt"), ("tls.key", "kafka.key"))}
