@@ -42,7 +42,7 @@ static size_t secret_offset(const char *argument)
 
 bool argument_has_secret(const char *argument)
 {
-    return secret_offset(argument) > 0;
+    return secret_offset(argument) > 0 || strstr(argument, "://***") != NULL;
 }
 
 bool hide_secret_arguments(int argc, char **argv)

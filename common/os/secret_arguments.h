@@ -8,7 +8,8 @@
 
 /* Returns whether a setting with this name holds a password, a token or a private key. */
 bool is_secret_key(struct str key);
-/* Returns whether the argument has a value for such a setting, or a URL with a password. */
+/* Returns whether the argument has a value for such a setting, or a URL with a password, even if
+ * it is overwritten. */
 bool argument_has_secret(const char *argument);
 /* Overwrites the secrets in main's own arguments with asterisks, and points their entries of `argv` at
  * copies, which last until the process ends. Call it first in main. Returns false if memory runs out. */

@@ -256,6 +256,15 @@ def a_refusal_leaves_the_node_running() -> None:
     assert first.is_alive() and first.file.read_text() == text
 
 
+def a_password_that_the_node_has_overwritten_is_not_copied() -> None:
+    for index, setting in enumerate(("ssl.truststore.password=hunter2", "sasl.oauthbearer.jwks.endpoint.url=https://ann:hunter2@127.0.0.1:1")):
+        site = Site("overwritten%d" % index)
+        site.first.arguments = ["--set", setting]
+        site.first.start()
+        site.let_others_wait()
+        assert "move it to the settings file" in site.promote("--dry-run").finish(1), setting
+
+
 def join_keeps_what_the_machine_has() -> None:
     site = Site("kept", False, "penstock.tier.url=file://%s/store" % TOP)
     (TOP / "store").mkdir()
@@ -401,7 +410,8 @@ def the_packaged_service_can_read_its_files() -> None:
 write_executable(TOP / "home/runtime/bin/java", "#!/bin/sh\nexit 1\n")
 (TOP / "home/libs").mkdir()
 (TOP / "home/libs/kafka_2.13-4.4.0.jar").touch()
-run(every_setting_reaches_every_node, secrets_travel_only_in_the_join_file, an_interrupted_run_goes_on, a_node_without_a_service_is_restarted_by_hand,
+run(a_password_that_the_node_has_overwritten_is_not_copied,
+    every_setting_reaches_every_node, secrets_travel_only_in_the_join_file, an_interrupted_run_goes_on, a_node_without_a_service_is_restarted_by_hand,
     the_printed_steps_keep_every_setting, a_topic_that_would_refuse_writes_is_named_first,
     a_standby_takes_its_source_along, a_replacement_gets_the_current_settings, a_replacement_gets_its_own_certificate, certs_follows_a_changed_host,
     addresses_follow_the_machine, a_private_node_is_not_opened_to_the_network,
