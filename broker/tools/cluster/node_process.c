@@ -114,7 +114,7 @@ static bool process_means_file(pid_t pid, const char *argument, const char *file
 bool node_process_read_arguments(const struct cli *cli, pid_t pid, const char *file, struct buf *overrides)
 {
     const char *word, *end, *value, *other = NULL;
-    bool has_file = false;
+    bool has_file = false, has_secret = false;
     struct buf line;
 
     buf_init(&line, NODE_SETTINGS_BYTES_MAX);
@@ -123,9 +123,8 @@ bool node_process_read_arguments(const struct cli *cli, pid_t pid, const char *f
     end = line.status == PST_OK ? word + line.length - 1 : word;
     for (; word < end && other == NULL; word += strlen(word) + 1) {
         if ((value = process_argument(&word, end, "--set")) != NULL) {
-            if (argument_has_secret(value)) /* the node has overwritten it */
-                other = "a secret in --set";
-            else if (!node_settings_set_pair(overrides, value))
+            has_secret = argument_has_secret(value); /* the node has overwritten it */
+            if (has_secret || !node_settings_set_pair(overrides, value))
                 other = "an unusual --set";
         } else if ((value = process_argument(&word, end, "-c")) != NULL ||
                    (value = process_argument(&word, end, "--config")) != NULL) {
@@ -135,7 +134,12 @@ bool node_process_read_arguments(const struct cli *cli, pid_t pid, const char *f
             other = word;
         }
     }
-    if (other != NULL || !has_file)
+    if (has_secret)
+        cli_error(cli,
+                  "the node (process %d) runs with a secret in --set, which this command cannot read; move "
+                  "it to the settings file, and restart the node",
+                  (int)pid);
+    else if (other != NULL || !has_file)
         cli_error(cli, "the node (process %d) runs with %s; give -c the one file that has its settings",
                   (int)pid, other != NULL ? other : "no settings file");
     buf_free(&line);
