@@ -174,6 +174,12 @@ static bool try_to_apply(struct apply_target *target, struct apply_items *wanted
     return true;
 }
 
+/* With allow.everyone.if.no.acl.found, an allow closes its resource to all other users. */
+static bool acl_takes_access_away(const struct acl *acl, const struct broker_options *options)
+{
+    return acl->permission == ACL_DENY || options->allow_everyone_if_no_acl_found;
+}
+
 static bool is_other_acl(void *wanted, const struct acl *acl)
 {
     return !acl_matches_filter(acl, wanted);
@@ -258,12 +264,28 @@ static bool claim_file_acls(struct start_apply *apply)
     return false;
 }
 
+static bool keep_resources_closed(struct start_apply *apply)
+{
+    const struct api_env *api = apply->client.api;
+    struct apply_items guards = {.kinds = APPLY_ACL};
+    bool is_done;
+
+    if (!api->options->allow_everyone_if_no_acl_found)
+        return true;
+    is_done = file_acls_list_guards(api, &apply->dropped, &guards, &apply->target.problem);
+    if (!is_done)
+        log_problem_lines(apply, true);
+    is_done = is_done && try_to_apply(&apply->target, &guards);
+    apply_items_free(&guards);
+    return is_done;
+}
+
 static bool delete_dropped_acls(struct start_apply *apply)
 {
     struct apply_plan plan = {0};
     bool is_done;
 
-    if (!claim_file_acls(apply))
+    if (!claim_file_acls(apply) || !keep_resources_closed(apply))
         return false;
     is_done = apply_plan_make(&(struct apply_items){.kinds = APPLY_ACL}, &apply->dropped, APPLY_ACL, &plan) &&
               apply_target_change(&apply->target, &plan);

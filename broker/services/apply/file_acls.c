@@ -1,7 +1,6 @@
 #include "broker/services/apply/file_acls.h"
 
 #include "broker/core/metadata/acls.h"
-#include "broker/core/options/options.h"
 #include "broker/core/request/env.h"
 #include "common/hashmap.h"
 #include "common/list.h"
@@ -14,6 +13,7 @@
 #define CLAIMS_PREFIX   "penstock.config.topic.applied.acls."
 #define CLAIM_LENGTH    32   /* hex digits of an ACL's SHA-256; a part has them without separators */
 #define CLAIMS_PER_PART 1000 /* a setting's value has at most 32,767 bytes */
+#define GUARD_PRINCIPAL "User:penstock.apply.file"
 
 struct claims {
     const struct api_env *api;
@@ -31,11 +31,6 @@ struct claims {
     struct metadata_op op;
     struct completion written;
 };
-
-bool acl_takes_access_away(const struct acl *acl, const struct broker_options *options)
-{
-    return acl->permission == ACL_DENY || options->allow_everyone_if_no_acl_found;
-}
 
 /* Returns a null string if out of memory. */
 static struct str claim_of_acl(const struct acl *acl, char room[CLAIM_LENGTH + 1])
@@ -109,7 +104,8 @@ static bool note_existing_acl(void *arg, const struct acl *acl)
     if (str_is_null(claim) || hashmap_put(claims->existing, claim, claims) != PST_OK)
         return false;
     if (hashmap_get(claims->own, claim) == NULL || apply_items_find(claims->file, &item) != NULL ||
-        (acl_takes_access_away(acl, claims->api->options) && hashmap_get(claims->others, claim) != NULL))
+        str_equal_text(acl->principal, GUARD_PRINCIPAL) ||
+        (acl->permission == ACL_DENY && hashmap_get(claims->others, claim) != NULL))
         return true;
     buf_append_str(&claims->next, claim);
     return apply_items_add(claims->dropped, item, claims->problem);
@@ -207,11 +203,70 @@ bool file_acls_claim(const struct api_env *api, const struct apply_items *file,
         buf_append_text(problem, pst_status_text(PST_NOMEM));
     else if (claims.write_count > 0)
         is_done = write_claims(&claims);
+    apply_items_sort(ret_dropped);
     buf_free(&claims.next);
     hashmap_free(claims.existing);
     hashmap_free(claims.others);
     hashmap_free(claims.own);
     arena_free(claims.arena);
     metadata_release(claims.image);
+    return is_done;
+}
+
+/* ---- guards ---- */
+
+struct guard_search {
+    const struct apply_items *dropped;
+    struct apply_items needless; /* the guard of each resource that keeps an ACL */
+    struct buf *problem;
+};
+
+static struct apply_item guard_of_resource(const struct acl *acl)
+{
+    return (struct apply_item){APPLY_ACL, .acl = {.resource = acl->resource,
+                                                  .pattern = acl->pattern,
+                                                  .operation = ACL_ALL,
+                                                  .permission = ACL_DENY,
+                                                  .name = acl->name,
+                                                  .principal = STR_LITERAL(GUARD_PRINCIPAL),
+                                                  .host = STR_LITERAL(ACL_EVERYWHERE)}};
+}
+
+static bool note_kept_acl(void *arg, const struct acl *acl)
+{
+    struct guard_search *search = arg;
+
+    return apply_items_find(search->dropped, &(struct apply_item){APPLY_ACL, .acl = *acl}) != NULL ||
+           apply_items_add(&search->needless, guard_of_resource(acl), search->problem);
+}
+
+static void drop_repeated_guards(struct apply_items *guards)
+{
+    size_t kept = 0;
+
+    apply_items_sort(guards);
+    for (size_t i = 0; i < guards->count; i++)
+        if (kept == 0 || apply_item_compare(&guards->at[kept - 1], &guards->at[i]) != 0)
+            guards->at[kept++] = guards->at[i];
+    guards->count = kept;
+}
+
+bool file_acls_list_guards(const struct api_env *api, const struct apply_items *dropped,
+                           struct apply_items *ret, struct buf *problem)
+{
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+    struct guard_search search = {.dropped = dropped, .problem = problem};
+    bool is_done = metadata_acl_each(image, note_kept_acl, &search);
+
+    metadata_release(image);
+    apply_items_sort(&search.needless);
+    for (size_t i = 0; is_done && i < dropped->count; i++) {
+        const struct apply_item guard = guard_of_resource(&dropped->at[i].acl);
+
+        if (dropped->at[i].acl.permission == ACL_ALLOW && apply_items_find(&search.needless, &guard) == NULL)
+            is_done = apply_items_add(ret, guard, problem);
+    }
+    apply_items_free(&search.needless);
+    drop_repeated_guards(ret);
     return is_done;
 }

@@ -13,16 +13,17 @@
 #include "protocol/ops/apply/items.h"
 
 struct api_env;
-struct broker_options;
-
-/* With allow.everyone.if.no.acl.found, an allow closes its resource to all other users. */
-bool acl_takes_access_away(const struct acl *acl, const struct broker_options *options);
 
 /* Stores this node's claims for the sorted `file`, and adds the ACLs that it must delete to the empty list
- * *ret_dropped. Call it before the file's ACLs are created. A dropped ACL stays claimed while it exists, so
- * call it again after the deletions. Returns false with a text in `problem`. The caller frees the list
- * anyway. */
+ * *ret_dropped, sorted. Call it before the file's ACLs are created. A dropped ACL stays claimed while it
+ * exists, so call it again after the deletions. Returns false with a text in `problem`. The caller frees the
+ * list anyway. */
 MUST_CHECK bool file_acls_claim(const struct api_env *api, const struct apply_items *file,
                                 struct apply_items *ret_dropped, struct buf *problem);
+/* With allow.everyone.if.no.acl.found, a resource opens to everybody when its last ACL goes. Adds a guard to
+ * the empty list *ret for each resource that would open by losing an allow: a deny for a user whom nobody is.
+ * Only a command deletes a guard. Fails like file_acls_claim. */
+MUST_CHECK bool file_acls_list_guards(const struct api_env *api, const struct apply_items *dropped,
+                                      struct apply_items *ret, struct buf *problem);
 
 #endif

@@ -6,11 +6,15 @@ from pathlib import Path
 
 from tests.harness.http_api import AUTHORIZER
 from tests.harness.penstock import Broker, run
+from tests.harness.teams import log_in
+
+USERS, GUARD = {"alice", "bob", "eve"}, "penstock.apply.file"
+PLAIN_USERS = "org.apache.kafka.common.security.plain.PlainLoginModule required " + " ".join('user_%s="secret"' % user for user in USERS)
 
 
 class FileBroker(Broker):
-    def __init__(self, name):
-        super().__init__(name, [AUTHORIZER, "super.users=User:ANONYMOUS"], faults=True)
+    def __init__(self, name, *settings):
+        super().__init__(name, [AUTHORIZER, "super.users=User:ANONYMOUS", *settings], faults=True)
         self.file = Path(self.dir + ".yaml")
         self.settings.append("penstock.apply.file=%s" % self.file)
 
@@ -38,6 +42,24 @@ def a_file_removes_only_the_acls_that_it_has_created():
     broker.kill()
     assert broker.write().start().users() == {"alice", "carol", "dave"}
     assert "applied" not in broker.cli("export") + broker.cli("cluster", "defaults")
+    broker.stop()
+
+
+def the_last_allow_of_a_topic_does_not_open_it_to_everybody():
+    def readers():
+        return {user for user in USERS if log_in(broker.port_of("SASL_PLAINTEXT"), user).fetch("payroll", 0)[0] == 0}
+
+    broker = FileBroker("open", "allow.everyone.if.no.acl.found=true", "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0",
+                        "sasl.enabled.mechanisms=PLAIN", "listener.name.sasl_plaintext.plain.sasl.jaas.config=%s;" % PLAIN_USERS)
+    for rules, wanted in ((["deny: eve"], set()), ([], USERS), (["allow: [alice, bob]"], {"alice", "bob"}), (["allow: bob"], {"bob"})):
+        assert broker.write(*rules).start() and readers() == wanted and GUARD not in broker.users(), rules
+        broker.stop()
+    for rules, wanted in (([], set()), ([], set()), (["allow: bob"], {"bob"}), ([], set())):
+        assert broker.write(*rules).start() and readers() == wanted and broker.users() == {GUARD, *wanted}, rules
+        broker.kill()
+    broker.start().cli("acls", "delete", GUARD, "--deny")
+    broker.stop()
+    assert broker.start() and readers() == USERS
     broker.stop()
 
 
@@ -75,4 +97,5 @@ def a_broker_does_not_serve_with_a_dropped_allow():
     broker.stop()
 
 
-run(a_file_removes_only_the_acls_that_it_has_created, a_long_file_loses_exactly_what_it_drops, a_broker_does_not_serve_with_a_dropped_allow)
+run(a_file_removes_only_the_acls_that_it_has_created, the_last_allow_of_a_topic_does_not_open_it_to_everybody, a_long_file_loses_exactly_what_it_drops,
+    a_broker_does_not_serve_with_a_dropped_allow)
