@@ -50,7 +50,7 @@ static void measure_group_rows(struct group_state *group, const struct ranges *r
 
     for (int32_t i = 0; i < group->lags.count; i++) {
         struct partition_lag *row = &group->lags.at[i];
-        const struct partition_range *range = ranges_want(ranges, row->topic, row->partition, 0);
+        const struct record_range *range = ranges_want(ranges, row->topic, row->partition, 0);
 
         range_apply(range, &row->offsets);
         if (row->offsets.committed >= 0 ||
@@ -77,7 +77,8 @@ bool groups_read_lag(struct group_client *client, struct group_state *groups, si
     for (size_t i = 0; ok && i < count; i++)
         for (int32_t next = 0; ok && next < groups[i].lags.count;)
             ok = complete_topic_rows(client, &groups[i], &ranges, &next);
-    ok = ok && ranges_measure(client, &ranges, -1);
+    if (ok)
+        ranges_measure(client, &ranges, -1);
     for (size_t i = 0; ok && i < count; i++)
         measure_group_rows(&groups[i], &ranges);
     return ok;

@@ -238,11 +238,11 @@ static void count_moved_records(struct planning *it, const struct offset_change 
 /* `targets` is the rest of the request's digest. */
 static bool plan_new_offset(struct planning *it, struct offset_change *change, struct str *targets)
 {
-    const struct partition_range *range = ranges_want(&it->ranges, change->topic, change->partition, 0);
+    const struct record_range *range = ranges_want(&it->ranges, change->topic, change->partition, 0);
     enum offset_reset reset = it->request->reset;
     struct consumer_offsets offsets = {.committed = change->old};
     const struct offset_gaps gaps = range_apply(range, &offsets);
-    const char *refusal = offset_reset_target(reset, reset == RESET_TIME ? range->at_time : change->wanted,
+    const char *refusal = offset_reset_target(reset, reset == RESET_TIME ? range->cut : change->wanted,
                                               offsets, &change->target);
     struct str text;
 
@@ -311,8 +311,7 @@ bool group_plan_reset(struct group_client *client, struct group_state *group,
     for (int32_t i = 0; i < ret->count; i++)
         ranges_want(&it.ranges, ret->at[i].topic, ret->at[i].partition, 0);
     /* Negative times have other meanings. */
-    if (!ranges_measure(client, &it.ranges, request->reset == RESET_TIME ? max_i64(request->value, 0) : -1))
-        return false;
+    ranges_measure(client, &it.ranges, request->reset == RESET_TIME ? max_i64(request->value, 0) : -1);
     if (!str_is_null(targets) && !str_next_part(&targets, '.', &(struct str){0}))
         return refuse_outdated_plan(&it);
     for (int32_t i = 0; i < ret->count; i++)

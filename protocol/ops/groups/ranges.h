@@ -1,21 +1,12 @@
-/* Asks the leaders for the offsets of partitions, with one request to each for all topics. Only for this
- * folder; errors and threads are as in client.h. */
+/* The topics that some groups read, with the offsets of the partitions that matter. Only for this folder;
+ * errors and threads are as in client.h. */
 #ifndef PENSTOCK_PROTOCOL_OPS_GROUPS_RANGES_H
 #define PENSTOCK_PROTOCOL_OPS_GROUPS_RANGES_H
 
 #include "common/uuid.h"
 #include "protocol/groups/consumer_lag.h"
 #include "protocol/ops/groups/client.h"
-
-struct partition_range {
-    int32_t leader;
-    bool is_wanted;
-    enum kafka_error error; /* why the offsets are unknown */
-    int64_t gaps_from;      /* the first offset at which gaps matter */
-    int64_t start, end;
-    int64_t at_time; /* -1: no record is that late */
-    const struct list_offsets_response_partition_response *listed_end;
-};
+#include "protocol/ops/records/ranges.h"
 
 struct topic_ranges {
     struct str name;
@@ -23,13 +14,15 @@ struct topic_ranges {
     struct uuid id;
     bool may_read;
     int32_t count;
-    struct partition_range *at;
+    struct record_range *at;
 };
 
 /* It starts zeroed, and lives in the client's arena. */
 struct ranges {
     struct topic_ranges *topics; /* sorted */
     size_t count, capacity;
+    struct record_range *partitions; /* of all topics */
+    size_t partition_count;
 };
 
 /* Borrows the name. */
@@ -39,11 +32,11 @@ MUST_CHECK bool ranges_describe(struct group_client *client, struct ranges *rang
 /* Returns NULL if the topic has not been added. */
 struct topic_ranges *ranges_topic(const struct ranges *ranges, struct str name);
 /* Returns NULL if there is no such partition. Otherwise ranges_measure will look it up. */
-struct partition_range *ranges_want(const struct ranges *ranges, struct str topic, int32_t partition,
-                                    int64_t gaps_from);
+struct record_range *ranges_want(const struct ranges *ranges, struct str name, int32_t partition,
+                                 int64_t gaps_from);
 /* Also looks for time_ms, unless that is negative. Each partition gets its own error. */
-MUST_CHECK bool ranges_measure(struct group_client *client, struct ranges *ranges, int64_t time_ms);
+void ranges_measure(struct group_client *client, struct ranges *ranges, int64_t time_ms);
 /* Sets all fields of *offsets but `committed`, and returns the partition's gaps. `range` may be NULL. */
-struct offset_gaps range_apply(const struct partition_range *range, struct consumer_offsets *offsets);
+struct offset_gaps range_apply(const struct record_range *range, struct consumer_offsets *offsets);
 
 #endif

@@ -128,6 +128,7 @@ static enum kafka_error list_at_leader(const struct leader_batch *batch)
     for (int32_t i = 0; i < batch->count; i++) {
         message_init(&list_offsets_request_partition_schema, &partitions[i]);
         partitions[i].partition_index = batch->at[i]->partition;
+        partitions[i].find_from = batch->at[i]->gaps_from;
         partitions[i].timestamp = batch->step == STEP_CUT ? batch->at[i]->time_ms : batch->step;
         topics[i] = (struct list_offsets_request_topic){
             .name = batch->at[i]->topic, .partitions = &partitions[i], .partitions_count = 1};

@@ -30,10 +30,11 @@ struct record_range {
     enum kafka_error error; /* unless it is 0, the offsets are invalid, and later steps skip the partition */
     struct str refusal;     /* the broker's reason for the error, or null */
     int64_t start, end;
-    int64_t cut; /* the first record at or after time_ms, or else `end` */
+    int64_t cut;       /* the first record at or after time_ms, or else `end` */
+    int64_t gaps_from; /* the first offset at which gaps matter */
+    const struct list_offsets_response_partition_response *gaps; /* for offset_gaps_listed */
 
     /* private */
-    const struct list_offsets_response_partition_response *gaps;
     bool is_pending, is_asked;
 };
 
