@@ -79,6 +79,11 @@ test('the cookie alone opens nothing, but other tabs and downloads work', () =>
     const [file] = await Promise.all([tab.waitForEvent('download'), tab.getByRole('link', { name: 'Download CSV' }).click()]);
     assert.equal(file.suggestedFilename(), 'closed.csv');
     assert.match(readFileSync(await file.path(), 'utf8'), /salary/);
+    await page.reload();
+    await button(page, 'Keyboard shortcuts and help').click();
+    const [description] = await Promise.all([page.waitForEvent('download'), page.getByRole('link', { name: '/api/v1' }).click()]);
+    assert.equal(description.suggestedFilename(), 'openapi.json');
+    assert(JSON.parse(readFileSync(await description.path(), 'utf8')).paths['/topics']);
   }));
 
 test('create a user, give it access, check that, and delete both', () =>

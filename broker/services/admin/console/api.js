@@ -124,7 +124,7 @@ export const saveFile = (path) =>
   request(path, {}, READ_TIMEOUT_MS, async (response, renew) => {
     const watched = response.body.pipeThrough(new TransformStream({ transform: (piece, out) => (renew(), out.enqueue(piece)) }));
     const href = URL.createObjectURL(await new Response(watched, { headers: { 'Content-Type': 'application/octet-stream' } }).blob());
-    Object.assign(document.createElement('a'), { href, download: /filename="(.*)"/.exec(response.headers.get('Content-Disposition'))?.[1] ?? '' }).click();
+    Object.assign(document.createElement('a'), { href, download: /filename="(.*)"/.exec(response.headers.get('Content-Disposition'))?.[1] ?? path.split('/').pop() }).click();
     setTimeout(() => URL.revokeObjectURL(href), READ_TIMEOUT_MS);
   });
 

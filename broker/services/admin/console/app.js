@@ -1,6 +1,7 @@
 // The application frame: routing, keyboard shortcuts, and the broker state that all screens share.
 import { html, render, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
 import { Daemon, findOldData, logins, mayCluster, seesCluster, send, usePaused, usePolled } from './api.js';
+import { Download } from './download.js';
 import { Dialog, Refused, dropRepeats, go, here, link, useAction } from './parts.js';
 import { ago, time } from './text.js';
 
@@ -128,7 +129,7 @@ function Help({ off, turn, onClose }) {
   return html`<${Dialog} title="Keyboard shortcuts" onClose=${onClose}>
     <dl class="keys">${KEYS.map(([key, what]) => html`<div><dt><kbd>${key}</kbd></dt><dd>${what}</dd></div>`)}</dl>
     <label class="check"><input type="checkbox" checked=${!off} onChange=${turn} /> Enable single-key shortcuts</label>
-    <p class="dim">Tab and Enter also reach everything. The JSON API has the same data: <a href="api/v1/openapi.json">/api/v1</a>.</p>
+    <p class="dim">Tab and Enter also reach everything. The JSON API has the same data: <${Download} path="openapi.json">/api/v1<//>.</p>
   <//>`;
 }
 
