@@ -206,7 +206,7 @@ static void format_server_address(struct http_server *server, const char *host, 
 /* "local": only requests from this machine may use the API without credentials. */
 static const char *describe_anonymous_access(const struct http_server *server)
 {
-    if (!server->login_rules.allows_anonymous)
+    if (!http_login_allows_anonymous(&server->login_rules, server->settings.options))
         return "false";
     return OPTION_NOW(server->settings.options, http_anonymous) ? "true" : "local";
 }
@@ -226,7 +226,7 @@ static enum pst_status listen_http(struct http_server *server, struct buf *reaso
                                        &server->login_rules, reason);
     if (status != PST_OK)
         return status;
-    if (!server->login_rules.allows_anonymous)
+    if (!http_login_allows_anonymous(&server->login_rules, server->settings.options))
         http_connections_require_logins(server->connections);
     status = open_http_sockets(server, at, &sockets);
     if (status != PST_OK) {

@@ -48,6 +48,17 @@ static enum pst_status client_auth_of(const struct broker_options *options,
     return PST_OK;
 }
 
+/* Beside a listener with logins, an open one counts only if the operator has asked for anonymous requests. */
+bool http_login_allows_anonymous(const struct http_login_rules *rules, const struct broker_options *options)
+{
+    return rules->needs_no_login || (rules->has_open_listener && OPTION_NOW(options, http_anonymous));
+}
+
+static bool allows_anonymous(const struct http_exchange *exchange)
+{
+    return http_login_allows_anonymous(&exchange->server->login_rules, exchange->call.options);
+}
+
 enum pst_status http_login_rules_read(const struct broker_options *options,
                                       const struct listener_address *https, struct http_login_rules *ret,
                                       struct buf *reason)
@@ -70,14 +81,19 @@ enum pst_status http_login_rules_read(const struct broker_options *options,
     ret->https_verifies_in_handshake = is_own && ret->https_client_auth == TLS_CLIENT_AUTH_REQUIRED;
     if (!is_own && ret->listener_client_auth >= ret->https_client_auth)
         ret->https_client_auth = TLS_CLIENT_AUTH_NONE;
-    ret->allows_anonymous = listener_is_anonymous(options, &listeners.at[ret->listener]);
+    ret->needs_no_login = listener_is_anonymous(options, &listeners.at[ret->listener]);
     ret->allows_remote_anonymous =
-        ret->allows_anonymous && (options->authorizer_class_name[0] == '\0' ||
-                                  !listener_host_is_loopback(listeners.at[ret->listener].host));
+        ret->needs_no_login && (options->authorizer_class_name[0] == '\0' ||
+                                !listener_host_is_loopback(listeners.at[ret->listener].host));
+    if (options->authorizer_class_name[0] == '\0' && options->http_auth_listener[0] == '\0') {
+        for (unsigned i = 0; i < listeners.count; i++)
+            ret->has_open_listener |= listener_is_anonymous(options, &listeners.at[i]);
+    }
     ret->has_only_kerberos = logins_only_kerberos(options, &listeners.at[ret->listener]);
-    if (ret->has_only_kerberos && !ret->allows_anonymous)
+    if (ret->has_only_kerberos && !http_login_allows_anonymous(ret, options))
         LOG_WARN("http.unusable", "listener=%s text=\"" NO_KERBEROS "\"", ret->listener_name);
-    if (https == NULL && ret->listener_client_auth == TLS_CLIENT_AUTH_REQUIRED && !ret->allows_anonymous)
+    if (https == NULL && ret->listener_client_auth == TLS_CLIENT_AUTH_REQUIRED &&
+        !http_login_allows_anonymous(ret, options))
         LOG_WARN("http.unusable",
                  "listener=%s text=\"the listener requires client certificates, so the console and metrics "
                  "need penstock.http.listener=https://HOST:PORT\"",
@@ -337,7 +353,7 @@ static struct attempt authenticate(const struct http_exchange *exchange, const s
     if (attempt.refusal != NULL)
         return attempt;
     if (rules->listener_client_auth == TLS_CLIENT_AUTH_REQUIRED && !is_certified &&
-        (has_login || !rules->allows_anonymous))
+        (has_login || !allows_anonymous(exchange)))
         refuse_attempt(&attempt, "no client certificate", needs_certificate);
     else if (form != NULL)
         check_login_form(&attempt, form);
@@ -425,8 +441,7 @@ static bool admit_anonymous(struct http_exchange *exchange)
     struct http_call *call = &exchange->call;
     struct audit_text host;
 
-    if (!exchange->server->login_rules.allows_anonymous ||
-        (!may_be_anonymous_here(exchange) && uses_sasl(exchange))) {
+    if (!allows_anonymous(exchange) || (!may_be_anonymous_here(exchange) && uses_sasl(exchange))) {
         respond_refused(exchange, true, "log in with a user name and password, or a token");
     } else if (!may_be_anonymous_here(exchange)) {
         refuse_remote_anonymous(exchange);
@@ -533,7 +548,7 @@ static bool repeat_login(struct http_call *call, struct attempt *ret)
         return false;
     }
     if (attempt.principal == NULL)
-        return !exchange->in_session && may_be_anonymous_here(exchange);
+        return !exchange->in_session && allows_anonymous(exchange) && may_be_anonymous_here(exchange);
     principal_unref(attempt.principal);
     return attempt.in_session == exchange->in_session;
 }
@@ -637,8 +652,7 @@ bool http_login_has_session(const struct http_call *call)
 
 bool http_login_is_open_to_all(const struct http_call *call)
 {
-    return exchange_to_read(call)->server->login_rules.allows_anonymous &&
-           OPTION_NOW(call->options, http_anonymous);
+    return allows_anonymous(exchange_to_read(call)) && OPTION_NOW(call->options, http_anonymous);
 }
 
 bool http_login_takes_passwords(const struct http_call *call)

@@ -16,7 +16,8 @@ struct http_login_rules {
     enum tls_client_auth https_client_auth;
     /* listener.name.https.ssl.client.auth=required; applies to /health too */
     bool https_verifies_in_handshake;
-    bool allows_anonymous;        /* a request without credentials is User:ANONYMOUS */
+    bool needs_no_login;          /* that listener's clients can be anonymous */
+    bool has_open_listener;       /* some listener gives everybody everything, and none is named for HTTP */
     bool allows_remote_anonymous; /* anonymous requests for metrics may come from other machines */
     bool has_only_kerberos;       /* so no client can log in */
 };
@@ -26,6 +27,8 @@ struct http_login_rules {
 MUST_CHECK enum pst_status http_login_rules_read(const struct broker_options *options,
                                                  const struct listener_address *https,
                                                  struct http_login_rules *ret, struct buf *reason);
+/* Whether a request without credentials can be User:ANONYMOUS. A reload can change that. Any thread. */
+bool http_login_allows_anonymous(const struct http_login_rules *rules, const struct broker_options *options);
 
 /* Sets call->principal from the request's client certificate, session cookie or Authorization header.
  * Returns false, and ends the call, if the request is refused. Thread: a worker, because it hashes

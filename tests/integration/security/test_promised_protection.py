@@ -1,6 +1,7 @@
 """A setting or an ACL that promises protection gives it, or is refused. What is unused but opens nothing still works."""
 import os
 import re
+import signal
 import subprocess
 from pathlib import Path
 
@@ -163,7 +164,36 @@ def a_listener_without_a_login_does_not_open_the_http_port() -> None:
     broker.stop()
 
 
+def the_http_port_stays_open_if_the_file_says_so() -> None:
+    def configure(is_anonymous: bool) -> None:
+        file.write_text("penstock.http.anonymous=%s\n" % str(is_anonymous).lower())
+
+    def is_open() -> bool:
+        return broker.ask("GET", "/topics")[0] == 200
+
+    file, mixed = Path(TMP, "open.properties"), [listeners("PLAINTEXT", "SASL_PLAINTEXT"), SCRAM, "penstock.scram.initial.users=ann='secret'"]
+    configure(True)
+    broker = Broker("says-so", mixed, http=True)
+    broker.command = lambda port=0: [*Broker.command(broker, port), "-c", str(file)]
+    broker.start()
+    assert is_open() and broker.send("/metrics").status == 200 and broker.get("/overview")["http_is_open"]
+    assert [broker.ask("GET", "/topics", login=login)[0] for login in ("ann:secret", "ann:wrong")] == [200, 401]
+    configure(False)
+    broker.process.send_signal(signal.SIGHUP)
+    wait_for(lambda: not is_open(), "the reload")
+    configure(True)
+    certificates = [listeners("PLAINTEXT", "SSL"), *STORES, REQUIRED]
+    for settings, opens in ((certificates, True), ([*mixed, "penstock.http.auth.listener=SASL_PLAINTEXT"], False),
+                            ([*mixed, AUTHORIZER, "super.users=User:ANONYMOUS"], False), ([*mixed, listeners("SASL_PLAINTEXT")], False)):
+        broker.stop()
+        broker.settings = settings
+        broker.start()
+        assert is_open() == opens, settings
+    broker.stop()
+
+
 subprocess.run([os.path.join(BUILD, "penstock"), "certs", "-q", CERTS, "--host", "127.0.0.1"], check=True)
 run(a_listener_with_security_settings_needs_a_protocol, required_certificates_are_required_somewhere, compose_files_with_unused_settings_still_start,
     bitnamis_default_for_certificates_does_not_stop_a_listener_with_passwords, stored_acls_need_a_decision_about_the_authorizer,
-    a_deny_that_matches_nothing_is_refused_with_its_request, a_listener_without_a_login_does_not_open_the_http_port)
+    a_deny_that_matches_nothing_is_refused_with_its_request, a_listener_without_a_login_does_not_open_the_http_port,
+    the_http_port_stays_open_if_the_file_says_so)
