@@ -151,7 +151,8 @@ static bool refuse_missing_authorizer(const struct log_dir *dir, const struct br
     buf_printf(messages,
                SEVERITY_ERROR
                "authorizer.class.name: this data was restored from a broker with access control, and "
-               "would be open to every client. Use that broker's security settings. To do without them, run "
+               "would be open to every client. Use that broker's security settings. To do without them, set "
+               "authorizer.class.name to an empty value, and run "
                "`penstock recover --set-aside %s/" NEEDS_AUTHORIZER_FILE "`\n",
                log_dir_path(dir));
     return true;
