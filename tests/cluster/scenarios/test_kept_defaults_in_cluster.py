@@ -14,6 +14,7 @@ from tests.harness.penstock import run
 from tests.harness.permissions import SETTINGS, acl_filter, creation
 
 DENY = 2
+WITHOUT_ACLS = "authorizer.class.name="  # for the brokers that join after the cluster has got an ACL
 
 
 def fill_and_move(port: int, topic: str, source: int, target: Broker, days: int) -> None:
@@ -88,7 +89,7 @@ def retention_goes_on_without_the_permissions() -> None:
 
 
 def a_dynamic_value_counts_for_others_until_it_is_deleted() -> None:
-    first, second = cluster.brokers[3], cluster.add(8, [FREQUENT_CHECKS]).start()
+    first, second = cluster.brokers[3], cluster.add(8, [FREQUENT_CHECKS, WITHOUT_ACLS]).start()
     first.cli("configs", "set", "-n", "3", "log.retention.ms=50d")
     eventually(lambda: "log.retention.ms=4320000000." in "".join(warnings_of(second)), 60)
     first.cli("configs", "delete", "-n", "3", "log.retention.ms")
@@ -100,7 +101,7 @@ def a_dynamic_value_counts_for_others_until_it_is_deleted() -> None:
 def the_defaults_of_kafkas_broker_outlast_it() -> None:
     """The records are too young to show that Kafka's retention is longer."""
     apache = cluster.add_apache(4, [NINETY_DAYS, "log.cleaner.delete.retention.ms=864000000"])
-    target = cluster.add(5, [FREQUENT_CHECKS]).start()
+    target = cluster.add(5, [FREQUENT_CHECKS, WITHOUT_ACLS]).start()
     target.wait_for_event(" options.missing ")
     fill_and_move(apache.port, "history", 4, target, 7.5)
     apache.kill()
@@ -111,10 +112,10 @@ def the_defaults_of_kafkas_broker_outlast_it() -> None:
     (line,) = warnings_of(target)
     assert "log.retention.ms=7776000000." in line and "log.cleaner.delete.retention.ms=864000000." in line
 
-    cluster.add(6, [NINETY_DAYS]).start()
+    cluster.add(6, [NINETY_DAYS, WITHOUT_ACLS]).start()
     confirm_as_the_status_says(target)
     eventually(lambda: first_offset(target, "history") == 1 and not missing_defaults(target), 60)
-    later = cluster.add(7).start().wait_for_event(" options.missing ")
+    later = cluster.add(7, [WITHOUT_ACLS]).start().wait_for_event(" options.missing ")
     assert warnings_of(later) and not warnings_of(target), "the confirmation holds only for the brokers that lacked the setting"
 
 

@@ -170,7 +170,7 @@ def all_controllers_are_restored_from_backups() -> None:
     back_up(nodes[1])
     for topic in OUTDATED:
         make_harmless(topic)
-    broker = cluster.add(4, ["initial.broker.registration.timeout.ms=600000"]).start()
+    broker = cluster.add(4, ["initial.broker.registration.timeout.ms=600000", "authorizer.class.name="]).start()
     routes.create_topic("unknown", 1, 4)
     write(routes, "unknown", b"not in any backup")
     wait_for_replicas(routes, "unknown", 4)
