@@ -7,6 +7,7 @@
 #include "common/os/logger.h"
 #include "common/text/severity.h"
 #include "msg/user_scram_credential_record.h"
+#include "protocol/access/user_names.h"
 #include "protocol/error_codes.h"
 
 #define KEY         "penstock.scram.initial.users"
@@ -21,12 +22,9 @@ enum pst_status scram_users_parse(const char *list, struct arena *arena, struct 
     buf_init(&reason, 0);
     status = text == NULL ? PST_NOMEM : jaas_parse(str_of(text), arena, ret, &reason);
     buf_free(&reason);
-    for (size_t i = 0; status == PST_OK && i < ret->option_count; i++) {
-        const struct jaas_option *user = &ret->options[i];
-
-        if (user->name.length == 0 || user->name.length > SCRAM_USER_BYTES_MAX || user->value.length == 0)
+    for (size_t i = 0; status == PST_OK && i < ret->option_count; i++)
+        if (ret->options[i].value.length == 0)
             status = PST_INVALID;
-    }
     return status;
 }
 
@@ -37,10 +35,17 @@ static enum pst_status check_user_list(const struct broker_options *options, con
     struct jaas_module users;
     enum pst_status status = scram_users_parse(list, arena, &users);
 
+    if (status != PST_OK)
+        status = options_refuse(options, key, reason,
+                                "expected NAME=\"PASSWORD\" for each user, separated by spaces");
+    for (size_t i = 0; status == PST_OK && i < users.option_count; i++) {
+        const char *flaw = scram_user_flaw(users.options[i].name);
+
+        if (flaw != NULL) /* the name is not shown, because it may be a piece of an unquoted password */
+            status = options_refuse(options, key, reason, "user number %zu: %s", i + 1, flaw);
+    }
     arena_free(arena);
-    return status == PST_OK ? PST_OK
-                            : options_refuse(options, key, reason,
-                                             "expected NAME=\"PASSWORD\" for each user, separated by spaces");
+    return status;
 }
 
 enum pst_status initial_users_check(const struct broker_options *options, struct buf *reason)

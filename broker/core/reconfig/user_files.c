@@ -8,6 +8,7 @@
 #include "common/auth/scram.h"
 #include "common/os/input_file.h"
 #include "common/os/logger.h"
+#include "protocol/access/user_names.h"
 #include "protocol/error_codes.h"
 
 #include "msg/user_scram_credential_record.h"
@@ -198,6 +199,19 @@ static bool is_from_user_file(const struct user_scram_credential_record *record)
     return record != NULL && str_starts_with(record->salt, SALT_PREFIX);
 }
 
+/* A user who already has a wrong name still follows the file, or a withdrawn password would stay valid. */
+static void skip_misnamed_users(struct user_check *check, const struct metadata_image *image)
+{
+    for (struct user_file *user = check->users; user < check->users + check->user_count; user++) {
+        if (scram_user_flaw(user->name) != NULL &&
+            metadata_credential_find(image, user->name, SCRAM_SHA_256, check->arena) == NULL &&
+            metadata_credential_find(image, user->name, SCRAM_SHA_512, check->arena) == NULL) {
+            warn_of_user_file(check, user->name, scram_user_flaw(user->name));
+            forget_user_password(user);
+        }
+    }
+}
+
 /* Returns false if out of memory, as do the next two functions. */
 static bool plan_new_passwords(const struct user_check *check, const struct metadata_image *image,
                                int8_t mechanism, struct credential_changes *changes)
@@ -324,8 +338,11 @@ static void run_user_check(struct worker_job *job)
     const struct metadata_image *image = metadata_acquire(check->env.metadata);
     bool is_writer = metadata_is_first_active(check->env.metadata, image);
     bool is_read = (is_writer || check->files->is_starting) && read_user_files(check);
-    bool is_planned = is_writer && is_read && plan_user_changes(check, image);
+    bool is_planned;
 
+    if (is_read)
+        skip_misnamed_users(check, image);
+    is_planned = is_writer && is_read && plan_user_changes(check, image);
     if (is_writer || !is_read || !lacks_user_of_file(check, image))
         check->files->is_starting = false;
     metadata_release(image);

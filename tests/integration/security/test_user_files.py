@@ -3,6 +3,7 @@
 import subprocess
 from pathlib import Path
 
+from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, TMP, Broker, run, wait_for
 
 MECHANISMS = ("SCRAM-SHA-256", "SCRAM-SHA-512")
@@ -67,6 +68,18 @@ def unusable_files_delete_nobody():
     broker.stop()
 
 
+def a_wrong_name_creates_no_user_but_an_existing_one_follows_its_file():
+    broker = FileBroker("misnamed", {"alice": "a", "bob ": "b", "User:old": "first"}).start()
+    assert broker.names() == {"alice"} and "the prefix User: is only for ACLs" in broker.text()
+    stored = {"name": "User:old", "mechanism": 1, "iterations": 4096, "salt": b"salt", "saltedPassword": bytes(32)}
+    assert ask(broker.client(), "AlterUserScramCredentials", 0, {"upsertions": [stored]})["results"][0]["errorCode"] == 0
+    broker.wait_for_change("set", "User:old")
+    (broker.users / "User:old").write_text("second")
+    broker.wait_for_change("set", "User:old", 2)
+    assert broker.logs_in("User:old", "second") and broker.names() == {"alice", "User:old"}
+    broker.stop()
+
+
 def a_deletion_is_repeated_after_a_full_disk():
     broker = FileBroker("full", {"alice": "a", "bob": "b"}).start()
     broker.wait_for_change("set", "bob")
@@ -92,4 +105,4 @@ def listed_users_follow_their_setting():
 
 
 run(files_decide_about_their_users_and_no_others, listed_users_follow_their_setting, unusable_files_delete_nobody,
-    a_deletion_is_repeated_after_a_full_disk)
+    a_wrong_name_creates_no_user_but_an_existing_one_follows_its_file, a_deletion_is_repeated_after_a_full_disk)

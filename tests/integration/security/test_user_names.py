@@ -28,6 +28,15 @@ def create_user(name):
     yield api("POST", "/users", {"name": name, "password": "secret"})
     yield command("users", "create", name, stdin="secret\n")
     yield command("kafka-configs", "--alter", "--entity-type", "users", "--entity-name", name, "--add-config", "SCRAM-SHA-512=[password=secret]")
+    for key in "penstock.scram.initial.users", "penstock.scram.users":
+        yield check_setting(key, name)
+
+
+def check_setting(key, name):
+    setting = "%s=first='a' \"%s\"='secret'" % (key, name)
+    done = subprocess.run([*broker.command(), "--set", setting, "--check-config"], text=True, capture_output=True, timeout=60)
+    assert "secret" not in done.stderr
+    return done.stderr if done.returncode else None
 
 
 def set_quota(kind, name):
@@ -45,7 +54,7 @@ def users_need_a_name_that_can_log_in_and_get_acls():
         errors = list(create_user(name))
         assert all(reason in (error or "") for error in errors), (name, errors)
     for name in ("bob", "svc:billing", "Bob Smith"):
-        assert list(create_user(name)) == [None] * 3, name
+        assert list(create_user(name)) == [None] * 5, name
     assert sorted(user["name"] for user in broker.get("/users")["users"]) == ["Bob Smith", "bob", "svc:billing"]
 
 

@@ -56,7 +56,7 @@ export function Users({ values }) {
     <div class="stacked"><${Listing} from=${polled} field="users" noun="user" caption="Users" columns=${columns(daemon, mayAlter && open)} id=${(u) => u.name} values=${values}
       empty="No user has a SCRAM password." command="penstock users create alice" /></div>
     ${user && !user.deletes && html`<${Password} user=${user.name} isOwn=${user.name === daemon.user} ...${dialog} />`}
-    ${user?.deletes && html`<${Confirm} title="Delete user" button="Delete" word=${user.name} act=${remove} onClose=${dialog.onClose}>
+    ${user?.deletes && html`<${Confirm} title="Delete user" button="Delete" word=${user.name.trim()} act=${remove} onClose=${dialog.onClose}>
       <p>The user can no longer log in, and its sessions and connections end. The ACLs that allow it something are deleted, and the delay topics, filtered topics and dead letters that it has set up stop. Its denies and quotas stay.</p>
       ${user.name === daemon.user && html`<p class="note bad">This is your own user.</p>`}
     <//>`}
