@@ -68,6 +68,6 @@ export function SettleDeadLetters({ queue, first, onDone, onClose }) {
   });
   if (verb === 'redrive') return html`<${FormDialog} title="Redrive" button="Send back" act=${act} onClose=${onClose}><p>This sends ${what} back to <b>${queue}</b>.</p><//>`;
   return html`<${Confirm} title="Discard dead letters" button="Discard" word=${!positions && queue} act=${act} onClose=${onClose}>
-    <p>This discards <b>${what}</b>, whose jobs will never run.${settling.more && ' More are left after that.'}${!positions && ' Any that arrive from now on stay.'}</p>
+    <p>This discards <b>${what}</b>, whose ${settling.count === 1 ? 'job' : 'jobs'} will never run.${settling.more && ' More are left after that.'}${!positions && ' Any that arrive from now on stay.'}</p>
   <//>`;
 }

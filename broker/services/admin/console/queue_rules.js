@@ -60,7 +60,7 @@ const exists = (name) => get(api`queues/${name}`).then((queue) => queue.complete
  * @param {Error & {field?: string, status?: number}} problem */
 function reword(problem) {
   const rule = problem.status === 400 && RULES.find(({ name }) => name === problem.field);
-  if (rule) problem.message = `"${rule.label}"${rule.range ?? problem.message.split(rule.name).pop()}.`;
+  if (rule) problem.message = problem.message.replace(/^.*?( must be .*)/, (_, range) => `"${rule.label}"${rule.range ?? range}.`);
   throw problem;
 }
 
