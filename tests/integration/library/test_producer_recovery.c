@@ -366,6 +366,27 @@ static void an_abort_renews_an_expired_id_unless_another_producer_has_it(void **
     MUST(pst_transaction_commit(second, STAGE_WAIT_MS, &error));
 }
 
+static void a_listed_transaction_ends_when_its_producer_is_fenced(void **state)
+{
+    const struct pst_transaction_list *list;
+    const char *topic;
+    size_t open = 0;
+
+    start(client_open(*state, "transactional.id=stuck", NULL));
+    topic = topic_make(client, 1, NULL);
+    MUST(pst_transactions_init(producer, STAGE_WAIT_MS, &error));
+    while (pst_transaction_begin(producer, &error) != PST_ERR_NONE || send_one(topic) != PST_ERR_NONE)
+        MUST(pst_transaction_abort(producer, STAGE_WAIT_MS, &error)); /* the id may have expired */
+    MUST(pst_list_transactions(client, STAGE_WAIT_MS, &list, &error));
+    for (size_t i = 0; i < list->count; i++)
+        open += strcmp(list->transactions[i].transactional_id, "stuck") == 0 &&
+                strcmp(list->transactions[i].state, "Ongoing") == 0;
+    pst_result_free(list);
+    assert_int_equal(open, 1);
+    MUST(pst_fence_producer(client, "stuck", STAGE_WAIT_MS, &error));
+    assert_int_not_equal(pst_transaction_commit(producer, STAGE_WAIT_MS, &error), PST_ERR_NONE);
+}
+
 int main(int argc, char **argv)
 {
 #define TEST(f) cmocka_unit_test_teardown(f, stop_fixture)
@@ -380,6 +401,7 @@ int main(int argc, char **argv)
         TEST(accepted_records_outlast_failed_logins),
         TEST(transactions_go_on_once_they_are_allowed),
         TEST(an_abort_renews_an_expired_id_unless_another_producer_has_it),
+        TEST(a_listed_transaction_ends_when_its_producer_is_fenced),
     };
 
     if (argc > 1)
