@@ -25,22 +25,17 @@ static bool grow_problems(struct replica_problems *problems)
     return true;
 }
 
-static void replica_problems_add(struct replica_problems *problems, struct replica_problem problem)
-{
-    problem.topic.at = arena_str_dup(problems->arena, problem.topic);
-    if (problem.topic.at == NULL || (problems->count == problems->capacity && !grow_problems(problems)))
-        problems->is_incomplete = true;
-    else
-        problems->at[problems->count++] = problem;
-}
-
 static void note_replica_problem(const struct problem_search *search, const struct partition *partition,
                                  enum health_check check)
 {
-    replica_problems_add(search->problems, (struct replica_problem){.check = check,
-                                                                    .topic = partition_topic(partition),
-                                                                    .partition = partition->index,
-                                                                    .broker = search->node_id});
+    struct replica_problems *problems = search->problems;
+    const char *topic = arena_str_dup(problems->arena, partition_topic(partition));
+
+    if (topic == NULL || (problems->count == problems->capacity && !grow_problems(problems)))
+        problems->is_incomplete = true;
+    else
+        problems->at[problems->count++] =
+            (struct replica_problem){check, str_of(topic), partition->index, search->node_id};
 }
 
 static void find_replica_problems(struct partition *partition, void *arg)
