@@ -84,7 +84,7 @@ class Command:
         chosen = " ".join("-t " + name + (":" + ",".join(map(str, some)) if some else "") for name, some in (topics or {}).items())
         line = "reset-offsets %s %s %s " % (group, where, chosen or "--all-topics")
         text = self.call(line, user)
-        again, skipped = map(int, re.findall(r"repeat (\d+) records and skip (\d+)", text)[0])
+        again, skipped = map(int, re.findall(r"repeat (\d+) records? and skip (\d+)", text)[0])
         return Plan(offsets(text), again, skipped, lambda: offsets(self.call(line + text.splitlines()[-1], user)))
 
     def lag(self, group: str) -> tuple[Offsets, int | None, bool]:

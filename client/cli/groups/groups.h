@@ -34,7 +34,7 @@ struct groups {
     size_t topic_count;
     bool all_topics;
     bool is_share;      /* --share */
-    bool is_kafka_tool; /* a share group is an error, and a dry run needs no more permissions than in Kafka */
+    bool is_kafka_tool; /* it chooses the partitions, and needs the permissions, that Kafka's tool does */
     bool is_verbose;    /* Kafka's tables have their further columns */
     bool has_reset;
     enum offset_reset reset;

@@ -199,17 +199,16 @@ static void print_plan(const struct groups *groups, struct str group, const stru
     if (plan->count == 0)
         puts("Nothing was changed: the group has no offsets.  Select topics with --topic TOPIC.");
     else if (!groups->cli.execute)
-        printf("Nothing was changed.  The reset would repeat %" PRId64 " records and skip %" PRId64
+        printf("Nothing was changed.  The reset would repeat %" PRId64 " record%s and skip %" PRId64
                ".  To apply these offsets, add:\n"
                "  --execute --digest %.*s\n",
-               plan->again, plan->skipped, STR_FORMAT(plan->digest));
+               plan->again, cli_plural((uint64_t)plan->again), plan->skipped, STR_FORMAT(plan->digest));
 }
 
 static struct offsets_request request_of_flags(const struct groups *groups, const struct chosen_list *list)
 {
-    return (struct offsets_request){.expects = groups->is_share        ? SHARE_GROUP
-                                               : groups->is_kafka_tool ? NO_SHARE_GROUP
-                                                                       : ANY_GROUP,
+    return (struct offsets_request){.expects_share = groups->is_share,
+                                    .is_as_in_kafka = groups->is_kafka_tool,
                                     .chosen = list->at,
                                     .chosen_count = list->count,
                                     .takes_all = groups->all_topics && groups->reset_file == NULL,

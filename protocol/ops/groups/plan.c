@@ -87,7 +87,7 @@ bool group_plan_deletion(struct group_client *client, struct group_state *group)
 static bool read_planned_group(struct planning *it, enum acl_operation operation)
 {
     struct group_state *group = it->group;
-    enum expected_group expects = it->request->expects;
+    bool expects_share = it->request->expects_share;
 
     *it->plan = (struct offsets_plan){0};
     if (!groups_read(it->client, group, 1) ||
@@ -97,12 +97,12 @@ static bool read_planned_group(struct planning *it, enum acl_operation operation
                             : KAFKA_TOPIC_AUTHORIZATION_FAILED))
         return false;
     if (group->error == KAFKA_GROUP_ID_NOT_FOUND)
-        group->type = str_of(expects == SHARE_GROUP ? "share" : "classic");
-    if (expects == SHARE_GROUP && !group_is_share(group))
+        group->type = str_of(expects_share ? "share" : "classic");
+    if (expects_share && !group_is_share(group))
         return group_fail(it->client, KAFKA_INVALID_REQUEST,
                           "it is a %s group: leave out --share, or choose another name",
                           str_equal_text(group->type, "streams") ? "streams" : "consumer");
-    if (expects == NO_SHARE_GROUP && group_is_share(group))
+    if (it->request->is_as_in_kafka && group_is_share(group))
         return group_fail(it->client, KAFKA_INVALID_REQUEST,
                           "it is a share group: change it with penstock groups");
     return it->request->only_shows || check_group_permission(it->client, group, operation);
@@ -142,17 +142,18 @@ static bool choose_partitions(struct planning *it, struct chosen_partition wante
 /* A shift has no meaning for a partition without a commit, and RESET_CURRENT would skip its records. */
 static bool choose_committed_topics(struct planning *it)
 {
-    bool is_relative = it->request->reset == RESET_SHIFT || it->request->reset == RESET_CURRENT;
+    bool is_partial = it->request->is_as_in_kafka || it->request->reset == RESET_SHIFT ||
+                      it->request->reset == RESET_CURRENT;
     const struct group_lag *lags = &it->group->lags;
 
     for (int32_t i = 0; i < lags->count; i++) {
         const struct partition_lag *row = &lags->at[i];
 
         if (row->partition >= ranges_topic(&it->ranges, row->topic)->count || /* the topic has been deleted */
-            (is_relative ? row->offsets.committed < 0 : i > 0 && str_equal(row->topic, row[-1].topic)))
+            (is_partial ? row->offsets.committed < 0 : i > 0 && str_equal(row->topic, row[-1].topic)))
             continue;
         if (!choose_partitions(
-                it, (struct chosen_partition){row->topic, is_relative ? row->partition : ALL_PARTITIONS}))
+                it, (struct chosen_partition){row->topic, is_partial ? row->partition : ALL_PARTITIONS}))
             return false;
     }
     return true;
@@ -201,7 +202,8 @@ bool group_plan_offset_deletion(struct group_client *client, struct group_state 
                               STR_FORMAT(group->lags.at[i].topic),
                               kafka_error_text(KAFKA_GROUP_SUBSCRIBED_TO_TOPIC));
     for (int32_t i = 0; i < ret->count; i++)
-        if (group_lag_find(&group->lags, ret->at[i].topic, ret->at[i].partition) != NULL)
+        if (request->is_as_in_kafka ||
+            group_lag_find(&group->lags, ret->at[i].topic, ret->at[i].partition) != NULL)
             ret->at[kept++] = ret->at[i];
     ret->count = kept;
     return true;

@@ -16,14 +16,11 @@ struct chosen_partition {
     int64_t offset;    /* only with has_own_offsets */
 };
 
-enum expected_group {
-    ANY_GROUP,
-    SHARE_GROUP,
-    NO_SHARE_GROUP
-}; /* a missing group is taken to be such a one */
-
 struct offsets_request {
-    enum expected_group expects;
+    bool expects_share; /* a missing group is taken to be a share group, and any other is refused */
+    /* As kafka-consumer-groups does, it refuses a share group, takes_all leaves out the partitions without a
+     * commit, and a deletion lists them too. */
+    bool is_as_in_kafka;
     const struct chosen_partition *chosen;
     size_t chosen_count;
     /* only for a reset */

@@ -100,6 +100,13 @@ def groups_and_offsets():
     assert "w" not in tool("consumer-groups --list").split()
 
 
+def all_topics_leaves_out_the_partitions_without_a_commit():
+    tool("topics --create --topic thirds --partitions 3")
+    tool("consumer-groups --group partial --topic thirds:1 --reset-offsets --to-earliest --execute")
+    assert tool("consumer-groups --group partial --all-topics --reset-offsets --to-latest --execute").split()[4:] == ["partial", "thirds", "1", "0"]
+    assert tool("consumer-groups --group partial --topic thirds --delete-offsets").count("Successful") == 3
+
+
 def a_share_group_keeps_its_jobs():
     tool("console-producer --topic mail", "1\n")
     broker.cli("groups", "reset-offsets", "senders", "--share", "-t", "mail", "--to-earliest", "--execute")
@@ -167,6 +174,7 @@ def a_tool_waits_for_the_broker():
 
 try:
     run(topics, configs, api_versions, records, only_lf_ends_a_line, groups_and_offsets, acls, the_cluster_is_ready, refusals,
-        a_share_group_keeps_its_jobs, a_tool_waits_for_the_broker, an_advertised_address_refuses_connections)
+        all_topics_leaves_out_the_partitions_without_a_commit, a_share_group_keeps_its_jobs, a_tool_waits_for_the_broker,
+        an_advertised_address_refuses_connections)
 finally:
     broker.stop()
