@@ -9,15 +9,18 @@
 #define TOPICS_MAX 1000
 #define CHOSEN_MAX 100000
 
-static void read_reset_topics(struct json_item topics, struct chosen_partition *chosen, size_t *count)
+/* Returns whether any topic is named, even with an empty list. */
+static bool read_reset_topics(struct json_item topics, struct chosen_partition *chosen, size_t *count)
 {
     struct json_item topic, item;
+    bool has_topic = false;
     int64_t partition;
 
     while (json_next_up_to(&topics, '{', TOPICS_MAX, "there are too many topics", &topic)) {
         bool is_list = json_kind(topic.json) == '[';
         size_t first = *count;
 
+        has_topic = true;
         if (json_is_null(topic))
             chosen[(*count)++] = (struct chosen_partition){topic.name, ALL_PARTITIONS};
         while (is_list &&
@@ -25,9 +28,10 @@ static void read_reset_topics(struct json_item topics, struct chosen_partition *
                                "there are too many partitions", &item) &&
                json_number_in(item, 0, INT32_MAX, "a partition must be a non-negative integer", &partition))
             chosen[(*count)++] = (struct chosen_partition){topic.name, (int32_t)partition};
-        if (*count == first)
-            json_fail(topic, "a topic's partitions must be a list that is not empty, or null for all");
+        if (!is_list && !json_is_null(topic))
+            json_fail(topic, "a topic's partitions must be a list, or null for all");
     }
+    return has_topic;
 }
 
 static bool read_reset(struct http_call *call, struct offsets_request *ret, bool *ret_executes)
@@ -50,9 +54,8 @@ static bool read_reset(struct http_call *call, struct offsets_request *ret, bool
                      {"topics", .item = &topics}, {"execute", .flag = ret_executes},
                      {"digest", .text = &digest});
     has_value = json_number(value, &ret->value);
-    read_reset_topics(topics, chosen, &ret->chosen_count);
+    ret->takes_all = !read_reset_topics(topics, chosen, &ret->chosen_count);
     ret->chosen = chosen;
-    ret->takes_all = ret->chosen_count == 0;
     ret->digest = *ret_executes ? digest : str_null();
     if (!api_body_end(call))
         return false;
