@@ -73,6 +73,29 @@ test('a reset skips only what its preview showed, and an outdated plan is replac
   });
 });
 
+test('a shift acts once after a double click, and after a lost response', () => {
+  fill('twice', '0', 9);
+  return asUser('root', 'groups/twice/reset', async (page) => {
+    const shift = async () => {
+      await page.getByLabel('Reset to').selectOption('shift');
+      await page.getByLabel(/^Records/).fill('2');
+      await button(page, 'Preview').click();
+      await page.getByText('2 records will be skipped').waitFor();
+    };
+    await shift();
+    await button(page, 'Reset 1 partition').dblclick({ delay: 60 });
+    await page.getByText('Done: 1 partition reset').waitFor();
+    assert.deepEqual(committed('twice'), [3]);
+    await shift();
+    await page.route('**/groups/twice/offsets', (route) => (route.request().postDataJSON()?.execute ? route.fetch().then(() => route.abort()) : route.continue()));
+    await button(page, 'Reset 1 partition').click();
+    await page.getByRole('alert').filter({ hasText: 'outcome is unknown' }).waitFor();
+    await look(page, 'reset-unknown');
+    assert.equal(await button(page, 'Reset 1 partition').count(), 0);
+    assert.deepEqual(committed('twice'), [5]);
+  }, { allowed: /401|ERR_FAILED/ });
+});
+
 test('a limited user is refused at the preview, and can reset the permitted topic', () => {
   fill('billing', '0', 3);
   command('topics create clicks -p 1');

@@ -76,7 +76,7 @@ export function Reset({ names: [group] }) {
         ${form.to === 'time' && html`<${Field} label=${`Time (${zone})`}><input type="datetime-local" step="1" max="9999-01-01T00:00" required value=${form.value} onInput=${set('value')} /><//>
           <${Field} label="Time zone"><${ZoneChoice} zone=${zone} choose=${chooseZone} /><//>`}
         ${form.to === 'offset' && html`<${Field} label="Offset"><input type="number" min="0" required value=${form.value} onInput=${set('value')} /><//>`}
-        ${form.to === 'shift' && html`<${Field} label="Records" hint="+1 skips one, -1 repeats one"><input type="number" required value=${form.value} onInput=${set('value')} /><//>`}
+        ${form.to === 'shift' && html`<${Field} label="Records (+1 skips one, -1 repeats one)"><input type="number" required value=${form.value} onInput=${set('value')} /><//>`}
       </div>
       <div class="tools">
         <${Field} label="Topic"><select value=${form.topic} onChange=${set('topic')}><option value="">All</option>${[...new Set(partitions.map((p) => p.topic))].map((name) => html`<option>${name}</option>`)}</select><//>
