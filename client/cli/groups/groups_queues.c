@@ -1,65 +1,50 @@
 /* What `penstock groups describe` shows of dead letters and delay topics. */
-#include "client/admin/admin_offsets.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/topic_settings.h"
 #include "client/cli/groups/groups.h"
-#include "client/core/leaders.h"
 #include "common/json/json_writer.h"
-#include "protocol/api.h"
 #include "protocol/error_codes.h"
-
-#include "msg/list_offsets.h"
+#include "protocol/ops/records/ranges.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define DELIVERY_VERSION 7 /* of ListOffsets */
+/* Takes the step for all partitions, after STEP_START if it is STEP_END. Returns the first error. */
+static enum kafka_error ask_topic_leaders(const struct groups *groups, const char *topic,
+                                          enum range_step step, struct record_range **ret, size_t *ret_count)
+{
+    const struct records_client client = {groups->client.sender, groups->client.arena, CLI_TIMEOUT_MS};
+    struct metadata_response found;
+    enum kafka_error error = topics_look_up(&client, str_of(topic), &found);
+
+    *ret_count = 0;
+    if (error != KAFKA_NONE)
+        return error;
+    *ret = ranges_of_topic(&client, found.topics, -1);
+    if (*ret == NULL)
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    *ret_count = (size_t)found.topics->partitions_count;
+    if (step == STEP_END)
+        ranges_ask(&client, STEP_START, *ret, *ret_count);
+    ranges_ask(&client, step, *ret, *ret_count);
+    for (size_t i = 0; error == KAFKA_NONE && i < *ret_count; i++)
+        error = (*ret)[i].error;
+    return error;
+}
 
 /* ---- dead letters ---- */
 
-static pst_err_t sum_dead_letters(struct pst_client *client, const struct pst_topic_info *topic, int64_t *ret)
+static pst_err_t count_dead_letters(const struct groups *groups, const char *topic, int64_t *ret)
 {
-    size_t count = topic->partition_count;
-    struct pst_offset_query *queries = calloc(2 * count + 1, sizeof *queries);
-    struct offset_gaps *gaps = calloc(2 * count + 1, sizeof *gaps);
-    int64_t sum = 0;
-    pst_err_t code;
+    struct record_range *ranges = NULL;
+    size_t count;
+    enum kafka_error error = ask_topic_leaders(groups, topic, STEP_END, &ranges, &count);
 
-    if (queries == NULL || gaps == NULL) {
-        free(queries);
-        free(gaps);
-        return PST_ERR_NO_MEMORY;
-    }
-    for (size_t i = 0; i < 2 * count; i++)
-        queries[i] =
-            (struct pst_offset_query){.topic = topic->name,
-                                      .partition = topic->partitions[i % count].partition,
-                                      .timestamp_ms = i < count ? PST_TIME_EARLIEST : PST_TIME_LATEST};
-    code = admin_list_offsets(client, queries, 2 * count, CLI_TIMEOUT_MS, gaps, NULL);
-    for (size_t i = 0; code == 0 && i < count; i++) {
-        const struct pst_offset_query *start = &queries[i], *end = &queries[count + i];
-
-        code = start->outcome.code != 0 ? start->outcome.code : end->outcome.code;
-        if (code == 0 && start->offset >= 0)
-            sum += offset_gaps_count_records(&gaps[count + i], start->offset, end->offset);
-    }
-    free(gaps);
-    free(queries);
-    *ret = code == 0 ? sum : -1;
-    return code;
-}
-
-static pst_err_t count_dead_letters(struct pst_client *client, const char *topic, int64_t *ret)
-{
-    const struct pst_topics *topics;
-    pst_err_t code = pst_describe_topics(client, &topic, 1, CLI_TIMEOUT_MS, &topics, NULL);
-
-    if (code != 0)
-        return code;
-    code = topics->topics->code != 0 ? topics->topics->code : sum_dead_letters(client, topics->topics, ret);
-    pst_result_free(topics);
-    return code;
+    *ret = error == KAFKA_NONE ? 0 : RECORDS_UNKNOWN;
+    for (size_t i = 0; i < count; i++)
+        *ret = records_sum(*ret, range_count(&ranges[i], ranges[i].end));
+    return error;
 }
 
 void group_letters_read(const struct groups *groups, const char *group, struct group_letters *ret)
@@ -79,7 +64,7 @@ void group_letters_read(const struct groups *groups, const char *group, struct g
         snprintf(ret->topic, sizeof ret->topic, "%s", name->value);
     pst_result_free(configs);
     if (ret->topic[0] != '\0')
-        ret->code = count_dead_letters(client, ret->topic, &ret->count);
+        ret->code = count_dead_letters(groups, ret->topic, &ret->count);
     else if (ret->code == 0)
         ret->count = 0;
 }
@@ -142,32 +127,6 @@ void waiting_topics_free(struct waiting_topics *waiting)
 
 /* ---- their figures, in tagged fields of ListOffsets ---- */
 
-static void *build_delivery_query(struct arena *arena, const struct leader_item *items, const size_t *chosen,
-                                  size_t count, void *arg)
-{
-    struct list_offsets_request *request = arena_alloc(arena, sizeof *request);
-    struct list_offsets_request_topic *topic = arena_alloc(arena, sizeof *topic);
-    struct list_offsets_request_partition *partitions = arena_array(arena, count, sizeof *partitions);
-
-    (void)arg;
-    if (request == NULL || topic == NULL || partitions == NULL)
-        return NULL;
-    for (size_t i = 0; i < count; i++)
-        partitions[i] =
-            (struct list_offsets_request_partition){.partition_index = items[chosen[i]].partition,
-                                                    .current_leader_epoch = items[chosen[i]].leader_epoch,
-                                                    .timestamp = PST_TIME_EARLIEST,
-                                                    .max_num_offsets = 1};
-    *topic = (struct list_offsets_request_topic){
-        .name = str_of(items->topic), .partitions = partitions, .partitions_count = (int32_t)count};
-    message_init(&list_offsets_request_schema, request);
-    request->replica_id = -1;
-    request->topics = topic;
-    request->topics_count = 1;
-    request->wants_delivery = true;
-    return request;
-}
-
 static void add_delivery_state(struct waiting_link *link,
                                const struct list_offsets_response_partition_response *found)
 {
@@ -182,57 +141,19 @@ static void add_delivery_state(struct waiting_link *link,
         snprintf(link->problem, sizeof link->problem, "%.*s", STR_FORMAT(found->delivery_problem));
 }
 
-static void take_delivery_states(const void *message, int16_t version, struct leader_item *items,
-                                 const size_t *chosen, size_t count, void *arg)
-{
-    const struct list_offsets_response *response = message;
-
-    (void)version;
-    for (int32_t i = 0; response->topics_count == 1 && i < response->topics->partitions_count; i++) {
-        const struct list_offsets_response_partition_response *found = &response->topics->partitions[i];
-        size_t index = leader_find(items, chosen, count, response->topics->name, found->partition_index);
-
-        if (index == SIZE_MAX)
-            continue;
-        outcome_set(items[index].outcome, found->error_code, str_null());
-        if (found->error_code == KAFKA_NONE)
-            add_delivery_state(arg, found);
-    }
-}
-
-static pst_err_t ask_delivery_states(struct pst_client *client, struct waiting_link *link)
-{
-    size_t count = link->topic->partition_count;
-    struct leader_item *items = calloc(count + 1, sizeof *items);
-    struct pst_outcome *outcomes = calloc(count + 1, sizeof *outcomes);
-    struct leader_work work = {.call = {.api_key = API_LIST_OFFSETS,
-                                        .version_min = DELIVERY_VERSION,
-                                        .version_max = DELIVERY_VERSION},
-                               .build = build_delivery_query,
-                               .take = take_delivery_states,
-                               .arg = link};
-    pst_err_t code = items == NULL || outcomes == NULL ? PST_ERR_NO_MEMORY : link->topic->code;
-
-    for (size_t i = 0; code == 0 && i < count; i++)
-        items[i] = (struct leader_item){link->topic->name, link->topic->partitions[i].partition, &outcomes[i],
-                                        true, -1};
-    if (code == 0)
-        code = leaders_do(client, &work, items, count, CLI_TIMEOUT_MS, NULL);
-    for (size_t i = 0; code == 0 && i < count; i++)
-        code = outcomes[i].code;
-    free(items);
-    free(outcomes);
-    return code;
-}
-
 static void measure_waiting_link(const struct groups *groups, struct waiting_link *link)
 {
+    struct record_range *ranges = NULL;
+    size_t count;
     pst_err_t code;
 
     if (link->is_measured)
         return;
     link->is_measured = true;
-    code = ask_delivery_states(groups->cli.client, link);
+    code = ask_topic_leaders(groups, link->topic->name, STEP_DELIVERY, &ranges, &count);
+    for (size_t i = 0; i < count; i++)
+        if (ranges[i].error == KAFKA_NONE)
+            add_delivery_state(link, ranges[i].listed);
     if (code != 0 && link->problem[0] == '\0')
         snprintf(link->problem, sizeof link->problem, "a partition cannot be read (%s)", pst_err_name(code));
     if (code != 0 || link->waiting < 0)

@@ -61,18 +61,15 @@ static void fetch_listed_retentions(const struct layout *layout, struct listed_t
 
 static void sum_listed_partitions(const struct layout *layout, struct listed_topic *listed)
 {
-    const struct partition_figures *figures = partition_figures_fetch(layout, true);
+    const struct partition_figures *figures = partition_figures_fetch(layout);
 
     for (size_t i = 0; i < layout->row_count; i++) {
         const struct partition_figures *it = &figures[i];
         struct listed_topic *topic = &listed[layout->rows[i].topic_index];
         int64_t replicas = (int64_t)layout->rows[i].info->replica_count;
-        int64_t records = it->start < 0 || it->end < 0
-                              ? RECORDS_UNKNOWN
-                              : offset_gaps_count_records(it->gaps, it->start, it->end);
 
         topic->replicas = topic->replicas == 0 ? replicas : min_i64(topic->replicas, replicas);
-        topic->records = records_sum(topic->records, records);
+        topic->records = records_sum(topic->records, it->records);
         topic->bytes = records_sum(topic->bytes, it->bytes);
     }
 }

@@ -50,7 +50,7 @@ static void measure_group_rows(struct group_state *group, const struct ranges *r
 
     for (int32_t i = 0; i < group->lags.count; i++) {
         struct partition_lag *row = &group->lags.at[i];
-        const struct record_range *range = ranges_want(ranges, row->topic, row->partition, 0);
+        const struct record_range *range = ranges_find(ranges, row->topic, row->partition);
 
         range_apply(range, &row->offsets);
         if (row->offsets.committed >= 0 ||

@@ -240,7 +240,7 @@ static void count_moved_records(struct planning *it, const struct offset_change 
 /* `targets` is the rest of the request's digest. */
 static bool plan_new_offset(struct planning *it, struct offset_change *change, struct str *targets)
 {
-    const struct record_range *range = ranges_want(&it->ranges, change->topic, change->partition, 0);
+    const struct record_range *range = ranges_find(&it->ranges, change->topic, change->partition);
     enum offset_reset reset = it->request->reset;
     struct consumer_offsets offsets = {.committed = change->old};
     const struct offset_gaps gaps = range_apply(range, &offsets);

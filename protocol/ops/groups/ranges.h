@@ -1,5 +1,5 @@
-/* The topics that some groups read, with the offsets of the partitions that matter. Only for this folder;
- * errors and threads are as in client.h. */
+/* The partitions of the topics that groups read, and the offsets of those that are wanted. Only for this
+ * folder; errors and threads are as in client.h. */
 #ifndef PENSTOCK_PROTOCOL_OPS_GROUPS_RANGES_H
 #define PENSTOCK_PROTOCOL_OPS_GROUPS_RANGES_H
 
@@ -31,9 +31,10 @@ MUST_CHECK bool ranges_add_topic(struct group_client *client, struct ranges *ran
 MUST_CHECK bool ranges_describe(struct group_client *client, struct ranges *ranges);
 /* Returns NULL if the topic has not been added. */
 struct topic_ranges *ranges_topic(const struct ranges *ranges, struct str name);
-/* Returns NULL if there is no such partition. Otherwise ranges_measure will look it up. */
-struct record_range *ranges_want(const struct ranges *ranges, struct str name, int32_t partition,
-                                 int64_t gaps_from);
+/* Returns NULL if there is no such partition. */
+struct record_range *ranges_find(const struct ranges *ranges, struct str topic, int32_t partition);
+/* Has ranges_measure look the partition up, if it exists. Gaps below gaps_from do not matter. */
+void ranges_want(const struct ranges *ranges, struct str topic, int32_t partition, int64_t gaps_from);
 /* Also looks for time_ms, unless that is negative. Each partition gets its own error. */
 void ranges_measure(struct group_client *client, struct ranges *ranges, int64_t time_ms);
 /* Sets all fields of *offsets but `committed`, and returns the partition's gaps. `range` may be NULL. */

@@ -5,8 +5,8 @@
 #include "common/os/clock.h"
 #include "protocol/api.h"
 #include "protocol/link_entry.h"
-#include "protocol/offset_times.h"
 #include "protocol/ops/part_list.h"
+#include "protocol/ops/records/ranges.h"
 #include "protocol/ops/scheduled/walk.h"
 
 #include "msg/create_partitions.h"
@@ -40,12 +40,11 @@ struct growth_check {
 struct growth_topic {
     struct str name;
     struct metadata_response cluster;
-    int32_t count;    /* of partitions; 0: the topic does not exist */
-    int32_t *leaders; /* by partition */
+    int32_t count; /* of partitions; 0: the topic does not exist */
     const described_resource *settings;
 
     /* from read_growth_logs */
-    int64_t *record_counts; /* by partition; they include markers and gaps */
+    struct record_range *ranges; /* by partition */
     bool has_records;
     bool has_idempotency_keys;
 };
@@ -104,16 +103,7 @@ static enum kafka_error read_growth_leaders(struct growth_check *check, struct g
         return error != KAFKA_NONE ? error : KAFKA_UNKNOWN_SERVER_ERROR;
     if (found->error_code != KAFKA_NONE)
         return found->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ? KAFKA_NONE : found->error_code;
-    topic->leaders = arena_array(check->arena, (size_t)found->partitions_count, sizeof *topic->leaders);
-    if (topic->leaders == NULL)
-        return KAFKA_UNKNOWN_SERVER_ERROR;
     topic->count = found->partitions_count;
-    for (int32_t i = 0; i < topic->count; i++)
-        topic->leaders[i] = -1;
-    for (int32_t i = 0; i < topic->count; i++) {
-        if ((uint32_t)found->partitions[i].partition_index < (uint32_t)topic->count)
-            topic->leaders[found->partitions[i].partition_index] = found->partitions[i].leader_id;
-    }
     return KAFKA_NONE;
 }
 
@@ -134,69 +124,23 @@ static enum kafka_error read_growth_settings(struct growth_check *check, struct 
     return KAFKA_NONE;
 }
 
-/* Adds the ends of the leader's partitions to record_counts, or subtracts their starts. Counts the partitions
- * in *listed_count. */
-static enum kafka_error list_growth_offsets(struct growth_check *check, struct growth_topic *topic,
-                                            int32_t leader, int64_t time, int32_t *listed_count)
-{
-    struct list_offsets_request_topic wanted = {
-        .name = topic->name,
-        .partitions = arena_array(check->arena, (size_t)topic->count, sizeof *wanted.partitions)};
-    struct list_offsets_request request;
-    struct list_offsets_response response;
-    enum kafka_error error;
-
-    if (wanted.partitions == NULL)
-        return KAFKA_UNKNOWN_SERVER_ERROR;
-    for (int32_t i = 0; i < topic->count; i++) {
-        if (topic->leaders[i] == leader)
-            wanted.partitions[wanted.partitions_count++] = (struct list_offsets_request_partition){
-                .partition_index = i, .current_leader_epoch = -1, .timestamp = time, .max_num_offsets = 1};
-    }
-    if (wanted.partitions_count == 0)
-        return KAFKA_NONE;
-    message_init(&list_offsets_request_schema, &request);
-    request.replica_id = -1;
-    request.topics = &wanted;
-    request.topics_count = 1;
-    request.wants_keys = time == TIME_LATEST;
-    error = send_for_growth(check, leader, API_LIST_OFFSETS, 1, 7, &request, &response);
-    if (error != KAFKA_NONE || response.topics_count != 1)
-        return error != KAFKA_NONE ? error : KAFKA_UNKNOWN_SERVER_ERROR;
-    for (int32_t i = 0; i < response.topics->partitions_count; i++) {
-        const struct list_offsets_response_partition_response *found = &response.topics->partitions[i];
-
-        if (found->error_code != KAFKA_NONE)
-            return found->error_code;
-        if ((uint32_t)found->partition_index >= (uint32_t)topic->count || found->offset < 0 ||
-            __builtin_add_overflow(topic->record_counts[found->partition_index],
-                                   time == TIME_LATEST ? found->offset : -found->offset,
-                                   &topic->record_counts[found->partition_index]))
-            return KAFKA_UNKNOWN_SERVER_ERROR;
-        topic->has_idempotency_keys |= found->has_keys;
-        ++*listed_count;
-    }
-    return KAFKA_NONE;
-}
-
 /* Only a topic that may have keyed state needs its leaders. */
 static bool read_growth_logs(struct growth_check *check, struct growth_topic *topic)
 {
+    const struct records_client client = {check->sender, check->arena};
     enum kafka_error error = KAFKA_NONE;
-    int32_t listed_count = 0;
 
-    if (topic->record_counts != NULL)
+    if (topic->ranges != NULL)
         return true;
-    topic->record_counts = arena_alloc_zero(check->arena, (size_t)topic->count * sizeof(int64_t));
-    if (topic->record_counts == NULL)
+    topic->ranges = ranges_of_topic(&client, topic->cluster.topics, -1);
+    if (topic->ranges == NULL)
         return growth_succeeded(check, KAFKA_UNKNOWN_SERVER_ERROR, "the offsets of", topic->name);
-    for (int32_t i = 0; i < 2 * topic->cluster.brokers_count && error == KAFKA_NONE; i++)
-        error = list_growth_offsets(check, topic, topic->cluster.brokers[i / 2].node_id,
-                                    i % 2 == 0 ? TIME_EARLIEST : TIME_LATEST, &listed_count);
-    if (error == KAFKA_NONE && listed_count < 2 * topic->count)
-        error = KAFKA_LEADER_NOT_AVAILABLE;
-    for (int32_t i = 0; i < topic->count; i++)
-        topic->has_records |= topic->record_counts[i] > 0;
+    ranges_ask(&client, STEP_START, topic->ranges, (size_t)topic->count);
+    ranges_ask(&client, STEP_KEYS, topic->ranges, (size_t)topic->count);
+    for (int32_t i = 0; i < topic->count && (error = topic->ranges[i].error) == KAFKA_NONE; i++) {
+        topic->has_records |= topic->ranges[i].end != topic->ranges[i].start;
+        topic->has_idempotency_keys |= topic->ranges[i].listed->has_keys;
+    }
     return growth_succeeded(check, error, "the offsets of", topic->name);
 }
 
@@ -271,7 +215,7 @@ static enum kafka_error send_for_id_search(struct request_sender *sender,
     struct id_search *search = CONTAINER_OF(sender, struct id_search, sender);
     struct outgoing_request to_leader = *outgoing;
 
-    to_leader.broker = search->topic->leaders[search->walk.partition];
+    to_leader.broker = range_of_partition(search->topic->cluster.topics, search->walk.partition, -1).leader;
     if (to_leader.broker < 0)
         return KAFKA_LEADER_NOT_AVAILABLE;
     arena_clear(outgoing->arena);
@@ -351,7 +295,7 @@ static bool check_ordered_group(struct growth_check *check, struct growth_topic 
                 continue;
             if (!read_growth_logs(check, topic))
                 return false;
-            is_behind |= topic->record_counts[index] > 0;
+            is_behind |= topic->ranges[index].end != topic->ranges[index].start;
         }
     }
     return !is_behind ||

@@ -5,16 +5,14 @@
 #include "common/os/clock.h"
 #include "protocol/api.h"
 #include "protocol/groups/offset_gaps.h"
+#include "protocol/offset_times.h"
 
 #include "msg/delete_records.h"
-#include "msg/list_offsets.h"
 
 #include <stdlib.h>
 
 #define RANGES_PER_REQUEST 1000
 #define LEADER_RETRY_US    100000
-
-enum range_step { STEP_START = -2, STEP_END = -1, STEP_CUT, STEP_DELETE }; /* ListOffsets has the first two */
 
 static int compare_described_topics(const void *a, const void *b)
 {
@@ -65,6 +63,16 @@ struct record_range range_of_partition(const struct metadata_response_topic *top
     return range;
 }
 
+struct record_range *ranges_of_topic(const struct records_client *client,
+                                     const struct metadata_response_topic *topic, int64_t time_ms)
+{
+    struct record_range *ranges = arena_array(client->arena, (size_t)topic->partitions_count, sizeof *ranges);
+
+    for (int32_t i = 0; ranges != NULL && i < topic->partitions_count; i++)
+        ranges[i] = range_of_partition(topic, i, time_ms);
+    return ranges;
+}
+
 /* ---- one request to one leader ---- */
 
 struct leader_batch {
@@ -104,9 +112,9 @@ static void take_listed_offset(const struct leader_batch *batch, struct str topi
 
     if (range != NULL && batch->step == STEP_START) {
         range->start = listed->offset;
-    } else if (range != NULL && batch->step == STEP_END) {
+    } else if (range != NULL && batch->step != STEP_CUT) {
         range->end = range->cut = listed->offset;
-        range->gaps = listed;
+        range->listed = listed;
     } else if (range != NULL && listed->offset >= 0) {
         range->cut = min_i64(listed->offset, range->end);
     }
@@ -118,20 +126,25 @@ static enum kafka_error list_at_leader(const struct leader_batch *batch)
     struct list_offsets_request_partition partitions[RANGES_PER_REQUEST];
     struct list_offsets_request request;
     struct list_offsets_response response = {0};
+    int64_t time_ms = batch->step == STEP_END || batch->step == STEP_KEYS ? TIME_LATEST : TIME_EARLIEST;
     enum kafka_error error;
 
     message_init(&list_offsets_request_schema, &request);
     request.replica_id = -1;
     request.topics = topics;
-    request.topics_count = batch->count;
     request.wants_gaps = batch->step == STEP_END;
+    request.wants_keys = batch->step == STEP_KEYS;
+    request.wants_backlog = batch->step == STEP_BACKLOG;
+    request.wants_delivery = batch->step == STEP_DELIVERY;
     for (int32_t i = 0; i < batch->count; i++) {
         message_init(&list_offsets_request_partition_schema, &partitions[i]);
         partitions[i].partition_index = batch->at[i]->partition;
+        partitions[i].timestamp = batch->step == STEP_CUT ? batch->at[i]->time_ms : time_ms;
         partitions[i].find_from = batch->at[i]->gaps_from;
-        partitions[i].timestamp = batch->step == STEP_CUT ? batch->at[i]->time_ms : batch->step;
-        topics[i] = (struct list_offsets_request_topic){
-            .name = batch->at[i]->topic, .partitions = &partitions[i], .partitions_count = 1};
+        if (i == 0 || !str_equal(batch->at[i]->topic, batch->at[i - 1]->topic))
+            topics[request.topics_count++] =
+                (struct list_offsets_request_topic){batch->at[i]->topic, &partitions[i]};
+        topics[request.topics_count - 1].partitions_count++;
     }
     error = send_to_batch_leader(batch, API_LIST_OFFSETS, 7, &request, &response);
     for (int32_t i = 0; error == KAFKA_NONE && i < response.topics_count; i++)
@@ -171,7 +184,8 @@ static enum kafka_error delete_at_leader(const struct leader_batch *batch)
 
 /* ---- one step for all partitions ---- */
 
-/* Asks the leader of the first range about that one and about later ones that it leads. */
+/* Asks the leader of the first range about that one and about later ones that it leads. If it does not
+ * respond, those that did not fit into the request fail too. */
 static void ask_first_leader(struct leader_batch *batch, struct record_range *ranges, size_t count)
 {
     enum kafka_error error = KAFKA_LEADER_NOT_AVAILABLE;
@@ -188,6 +202,12 @@ static void ask_first_leader(struct leader_batch *batch, struct record_range *ra
         error = batch->step == STEP_DELETE ? delete_at_leader(batch) : list_at_leader(batch);
     for (int32_t i = 0; error != KAFKA_NONE && i < batch->count; i++)
         batch->at[i]->error = error;
+    for (size_t i = 0; kafka_error_is_retriable(error) && i < count; i++) {
+        if (ranges[i].is_pending && !ranges[i].is_asked && ranges[i].leader == ranges->leader) {
+            ranges[i].is_asked = true;
+            ranges[i].error = error;
+        }
+    }
 }
 
 /* Returns whether any range is worth another request. */
@@ -209,8 +229,8 @@ static bool find_new_leaders(const struct records_client *client, struct record_
     return is_any;
 }
 
-static void take_range_step(const struct records_client *client, enum range_step step,
-                            struct record_range *ranges, size_t count)
+void ranges_ask(const struct records_client *client, enum range_step step, struct record_range *ranges,
+                size_t count)
 {
     int64_t deadline_us = clock_monotonic_us(&real_clock) + client->retry_ms * 1000;
     struct leader_batch batch = {.client = client, .step = step};
@@ -231,14 +251,14 @@ static void take_range_step(const struct records_client *client, enum range_step
  * would count as older than the time. */
 void ranges_list(const struct records_client *client, struct record_range *ranges, size_t count)
 {
-    take_range_step(client, STEP_START, ranges, count);
-    take_range_step(client, STEP_END, ranges, count);
-    take_range_step(client, STEP_CUT, ranges, count);
+    ranges_ask(client, STEP_START, ranges, count);
+    ranges_ask(client, STEP_END, ranges, count);
+    ranges_ask(client, STEP_CUT, ranges, count);
 }
 
 void ranges_delete(const struct records_client *client, struct record_range *ranges, size_t count)
 {
-    take_range_step(client, STEP_DELETE, ranges, count);
+    ranges_ask(client, STEP_DELETE, ranges, count);
 }
 
 /* ---- counting ---- */
@@ -249,20 +269,18 @@ int64_t range_count(const struct record_range *range, int64_t offset)
 
     if (range->error != KAFKA_NONE)
         return RECORDS_UNKNOWN;
-    gaps = offset_gaps_listed(range->gaps);
+    gaps = offset_gaps_listed(range->listed);
     return offset_gaps_count_records(&gaps, range->start, offset);
 }
 
 int64_t topic_count_records(const struct records_client *client, const struct metadata_response_topic *topic,
                             int64_t age_ms)
 {
-    struct record_range *ranges = arena_array(client->arena, (size_t)topic->partitions_count, sizeof *ranges);
     int64_t time_ms = age_ms < 0 ? -1 : max_i64(clock_wall_ms(&real_clock) - age_ms, 0), total = 0;
+    struct record_range *ranges = ranges_of_topic(client, topic, time_ms);
 
     if (ranges == NULL)
         return RECORDS_UNKNOWN;
-    for (int32_t i = 0; i < topic->partitions_count; i++)
-        ranges[i] = range_of_partition(topic, i, time_ms);
     ranges_list(client, ranges, (size_t)topic->partitions_count);
     for (int32_t i = 0; i < topic->partitions_count; i++)
         total = records_sum(total, range_count(&ranges[i], ranges[i].cut));

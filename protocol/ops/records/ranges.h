@@ -7,6 +7,7 @@
 
 #include "protocol/ops/sender.h"
 
+#include "msg/list_offsets.h"
 #include "msg/metadata.h"
 
 #define RECORDS_UNKNOWN   (-1)
@@ -15,10 +16,11 @@
 #define PLAN_RETRY_MS     1000
 #define PLAN_DIGEST_BYTES 9 /* with the NUL */
 
-struct list_offsets_response_partition_response;
+/* What the leaders are asked. A response to the last three has Penstock's tagged fields of that name. */
+enum range_step { STEP_START, STEP_END, STEP_CUT, STEP_DELETE, STEP_KEYS, STEP_BACKLOG, STEP_DELIVERY };
 
 struct records_client {
-    struct request_sender *sender; /* needs `wait` */
+    struct request_sender *sender; /* needs `wait`, unless retry_ms is 0 */
     struct arena *arena;           /* has all results */
     int64_t retry_ms; /* how long a step looks for new leaders, and a deletion waits for replicas */
 };
@@ -31,8 +33,9 @@ struct record_range {
     struct str refusal;     /* the broker's reason for the error, or null */
     int64_t start, end;
     int64_t cut;       /* the first record at or after time_ms, or else `end` */
-    int64_t gaps_from; /* the first offset at which gaps matter */
-    const struct list_offsets_response_partition_response *gaps; /* for offset_gaps_listed */
+    int64_t gaps_from; /* the leader need not report the gaps below this offset */
+    /* The response to the last step, other than those for `start` and `cut`. */
+    const struct list_offsets_response_partition_response *listed;
 
     /* private */
     bool is_pending, is_asked;
@@ -46,7 +49,13 @@ bool topic_has_replica_on(const struct metadata_response_topic *topic, int32_t b
 /* Returns the range of any partition number, without its offsets. */
 struct record_range range_of_partition(const struct metadata_response_topic *topic, int32_t partition,
                                        int64_t time_ms);
+/* Returns those of all partitions in their order, or NULL if the arena is full. */
+struct record_range *ranges_of_topic(const struct records_client *client,
+                                     const struct metadata_response_topic *topic, int64_t time_ms);
 
+/* Takes one step for ranges without repeats. STEP_KEYS also sets `end`. */
+void ranges_ask(const struct records_client *client, enum range_step step, struct record_range *ranges,
+                size_t count);
 /* These two take ranges without repeats. The first fills in the offsets. The second deletes the records
  * below `cut` in one topic, and sets `start`. */
 void ranges_list(const struct records_client *client, struct record_range *ranges, size_t count);

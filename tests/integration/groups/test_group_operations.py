@@ -32,6 +32,13 @@ def a_file_cannot_give_a_partition_two_offsets() -> None:
     assert "two different offsets" in done.stderr and site.committed("backfill") == {("backfill", 0): 4}, done
 
 
+def an_empty_list_selects_no_partition() -> None:
+    site.fill("unselected", 1)
+    status, plan = broker.ask("POST", "/groups/backfill/offsets", {"to": "latest", "topics": {"backfill": [], "unselected": [0]}}, login=ROOT)
+    assert status == 200 and [one["topic"] for one in plan["partitions"]] == ["unselected"], plan
+    assert broker.ask("POST", "/groups/backfill/offsets", {"to": "latest", "topics": {"backfill": []}}, login=ROOT)[0] == 422
+
+
 def a_damaged_digest_changes_nothing() -> None:
     reset = {"to": "latest", "execute": True}
     digest = broker.ask("POST", "/groups/backfill/offsets", {"to": "latest"}, login=ROOT)[1]["digest"]
@@ -54,6 +61,15 @@ def a_reset_that_cannot_be_written_is_no_success() -> None:
     assert reset()[0] == (409 if has_taken_effect else 200)
     broker.restart()
     assert site.committed("backfill") == {("backfill", 0): 10}
+
+
+def a_time_that_cannot_be_looked_up_skips_nothing() -> None:
+    site.fill("unreadable", 5)
+    broker.restart()  # the records are then in their segment only
+    with open(os.path.join(broker.dir, "unreadable-0", "%020d.log" % 0), "r+b") as segment:
+        segment.write(b"\xff" * 64)
+    status, problem = broker.ask("POST", "/groups/unreadable/offsets", {"to": "time", "value": 1, "topics": {"unreadable": None}}, login=ROOT)
+    assert status >= 500 and "cannot be read now" in problem["detail"], problem
 
 
 def read_metrics(*words: str) -> list[str]:
@@ -106,5 +122,6 @@ broker = Broker("data", [*SETTINGS, "listeners=PLAINTEXT://127.0.0.1:0,USERS://1
 site = Site({1: broker}, broker.port_of("USERS"))
 run(*cases_at(site), the_time_lag_is_the_age_of_the_first_unread_record, a_file_cannot_give_a_partition_two_offsets,
     many_groups_share_their_requests, a_queue_that_is_paused_or_waits_for_a_retry_is_healthy, a_redrive_has_no_lag_in_the_metrics,
-    a_damaged_digest_changes_nothing, a_reset_that_cannot_be_written_is_no_success)
+    an_empty_list_selects_no_partition, a_damaged_digest_changes_nothing, a_reset_that_cannot_be_written_is_no_success,
+    a_time_that_cannot_be_looked_up_skips_nothing)
 broker.stop()
