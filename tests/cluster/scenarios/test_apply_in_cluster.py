@@ -53,7 +53,12 @@ with cluster:
     assert users_with_acls() == kept | {"User:mallory"}
     restart(others, "{allow: carol, operations: read, topic: orders}")
     eventually(lambda: users_with_acls() == kept)
-    first.cli("acls", "delete", "carol")
+
+    # Where a resource without ACLs is open, its last allow leaves a deny behind, although other nodes still list that allow.
+    first.settings.append("allow.everyone.if.no.acl.found=true")
+    restart([others[0], first], "{allow: carol, operations: read, topic: [orders, copy]}")
+    restart([first], "")
+    eventually(lambda: users_with_acls() == {"User:eve", "User:dave", "User:penstock.apply.file"})
 
     # The controller does not know this super user, so it refuses the new ACLs.
     for broker, kind, is_open in zip(brokers, ("allow", "allow", "deny"), ("false", "true", "false"), strict=True):
