@@ -160,7 +160,7 @@ test('a group named ".." can be opened', () =>
     daemon.command(['groups', 'reset-offsets', '..', '-t', 'orders:0', '--to-offset', '5', '--execute']);
     await page.reload();
     await page.getByRole('link', { name: '..', exact: true }).click();
-    assert.match(await row(page, 'orders').innerText(), /orders\s+0\s+5\s+8\s+3/);
+    assert.match(await row(page, 'orders').first().innerText(), /orders\s+0\s+5\s+8\s+3/);
   }));
 
 test('numbers and bytes are shown without distortion', () =>

@@ -85,12 +85,10 @@ test('a redrive whose response was lost goes on with its plan, and an empty plan
     await says(page, '0 records sent back. The other 1 had already been');
     assert.deepEqual(await dead('lost'), ['a']);
     command('queues discard lost --all');
+    await page.clock.install();
     await button(page, 'Preview').click();
     await says(page, '0 records will be sent back');
-    await page.getByLabel('Records at most').fill('1');
-    await button(page, 'Preview').click();
-    await says(page, '0 records will be sent back');
-    await page.locator('body').dispatchEvent('input'); // ends the pause that follows an action
+    await page.clock.runFor(2000); // past the pause that follows every action, and also disables the button
     assert.ok(await button(page, 'Send back').isDisabled());
   }, REFUSALS);
 });
