@@ -41,7 +41,7 @@ test('a queue lists only the jobs that wait, and says when it has no worker', as
   daemon.command(['queues', 'create', 'print']);
   await daemon.post('queues/print/jobs', { jobs: ['retried', 'finished', 'running', 'new'].map((body) => ({ body, key: 'k' })) });
   await browser.inPage('queues/print', async (page) => {
-    await page.getByText('This queue has no worker').waitFor();
+    await page.getByText(/This queue has no worker.* -b \S+:\d+$/).waitFor();
     assert.deepEqual(await listed(page, 'new'), ['retried', 'finished', 'running', 'new']);
     const receipts = (await daemon.post('queues/print/receive', { limit: 3, wait_ms: 60_000 })).jobs.map((job) => job.receipt);
     await daemon.post('queues/print/extend', { receipts, lock_ms: 600_000 });

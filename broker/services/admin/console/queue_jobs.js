@@ -1,6 +1,6 @@
 // The jobs of a queue that wait for a worker, and the notice that it has none.
 import { html, useEffect, useState } from './preact.js';
-import { api, get, groupPath, query, readLines, useDaemon, usePolled } from './api.js';
+import { api, get, groupPath, query, readLines, useDaemon, usePolled, withBroker } from './api.js';
 import { Refused } from './parts.js';
 import { RecordTable } from './record_table.js';
 import { useZone } from './record_time.js';
@@ -13,8 +13,9 @@ const JOBS_MAX = 10;
  * @param {{name: string, running: number | null}} props */
 export function NoWorker({ name, running }) {
   const { data } = usePolled(groupPath(name));
+  const command = withBroker(`penstock queues receive ${shellWord(name)} -D '\\n' --exec ./job.sh`, useDaemon());
   return running === 0 && data?.members?.length === 0 && html`<p class="note"><span>This queue has no worker. Start one, for example with${' '}
-    <code>penstock queues receive ${shellWord(name)} -D '\\n' --exec ./job.sh</code></span></p>`;
+    <code>${command}</code></span></p>`;
 }
 
 /** Reads the jobs that wait for a retry or for their key, and then those that no worker has seen.
