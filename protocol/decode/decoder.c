@@ -129,6 +129,16 @@ static struct schema_id copy_schema_id(const uint8_t *id)
     return copy;
 }
 
+bool schema_id_of_header(struct str value, struct schema_id *ret)
+{
+    const uint8_t *id;
+
+    if (!take_schema_id(&value, &id))
+        return false;
+    *ret = copy_schema_id(id);
+    return true;
+}
+
 static struct str last_header_named(struct str raw_headers, struct str name)
 {
     struct str value = str_null();

@@ -54,6 +54,8 @@ static inline struct str bytes_of_part(const struct record *record, enum record_
 void subject_of_topic(struct str topic, enum record_part part, char subject[SCHEMA_SUBJECT_BYTES]);
 /* Finds the schema ID in a header or before the data. Returns false if there is none, as with null. */
 bool record_schema_id(const struct record *record, enum record_part part, struct schema_id *ret);
+/* Reads the value of such a header. Returns false if it begins with no ID or GUID. */
+bool schema_id_of_header(struct str value, struct schema_id *ret);
 /* Returns the name of that header. */
 static inline struct str schema_header_name(enum record_part part)
 {

@@ -1,5 +1,7 @@
 #include "protocol/decode/encoder.h"
 
+#include "protocol/decode/protobuf/proto.h"
+
 static const enum decode_format formats_of_kinds[] = {
     [SCHEMA_AVRO] = DECODE_AVRO, [SCHEMA_PROTOBUF] = DECODE_PROTOBUF, [SCHEMA_JSON] = DECODE_JSON};
 
@@ -10,7 +12,9 @@ static bool query_for_choice(const struct schema_choice *choice, struct str topi
 
     *ret = (struct schema_query){.is_for_encoding = true};
     store_be32(ret->id.bytes + 1, (uint32_t)choice->id);
-    if (choice->id == 0)
+    if (choice->id_or_guid != NULL)
+        ret->id = *choice->id_or_guid;
+    else if (choice->id == 0)
         ret->version = choice->version == 0 ? SCHEMA_LATEST : choice->version;
     if (str_is_null(subject)) {
         subject_of_topic(topic, part, ret->subject);
@@ -25,8 +29,11 @@ static bool query_for_choice(const struct schema_choice *choice, struct str topi
 static enum pst_status explain_unfit_schema(const struct schema *schema, const struct schema_query *query,
                                             struct buf *reason)
 {
+    char id[SCHEMA_ID_TEXT_BYTES];
+
+    schema_id_format(&query->id, id);
     if (query->version == 0)
-        buf_printf(reason, "schema %u: ", load_be32(query->id.bytes + 1));
+        buf_printf(reason, "schema %s: ", id);
     else if (query->version == SCHEMA_LATEST)
         buf_printf(reason, "subject %s: ", query->subject);
     else
@@ -71,16 +78,33 @@ enum pst_status encoder_find_schema(struct schema_cache *cache, const struct sch
     return status;
 }
 
+static size_t schema_id_length(const struct schema_id *id)
+{
+    return id->bytes[0] == 0 ? 5 : sizeof id->bytes;
+}
+
 bool encoder_run(const struct schema *schema, const struct schema_input *input, struct buf *to,
                  struct buf *reason)
 {
     const struct parsed_schema parsed = {schema->kind, schema->avro, schema->proto, schema->json};
     size_t from = reason->length;
+    char id[SCHEMA_ID_TEXT_BYTES];
 
-    buf_append(to, schema->id.bytes, 5);
-    buf_printf(reason, "it does not match schema %u: ", load_be32(schema->id.bytes + 1));
+    schema_id_format(&schema->id, id);
+    buf_append(to, schema->id.bytes, schema_id_length(&schema->id));
+    buf_printf(reason, "it does not match schema %s: ", id);
     if (!schema_encode(&parsed, input, to, reason))
         return false;
     reason->length = from;
     return true;
+}
+
+size_t encoder_header_length(const struct schema *schema, struct str encoded)
+{
+    size_t id_length = schema_id_length(&schema->id);
+    struct str payload = str_of_bytes(encoded.at + id_length, encoded.length - id_length);
+
+    if (schema->kind == SCHEMA_PROTOBUF)
+        proto_take_indexes(schema->proto, &payload);
+    return encoded.length - payload.length;
 }

@@ -1,5 +1,5 @@
 """`penstock produce` and the JSON API encode JSON with a schema, and an export that is produced again has the same bytes."""
-import json, os, struct, subprocess, uuid
+import base64, json, os, struct, subprocess, uuid
 from urllib.parse import urlencode
 
 from tests.harness.admin import create
@@ -79,6 +79,28 @@ def the_api_encodes_and_names_the_field() -> None:
         assert post(value, headers=[{"name": "__value_schema_id", "value": {"base64": "AAAAAAk="}}])[0] == 201
     assert client.read_all("api") == [framed(own, varint(2 ** 53 + 1)), framed(OLD, b"\2"), framed(ITEM, b"\2\2\n\1A")]
     assert [record["headers"] for record in search("api")] == [[]] * 3
+
+
+def the_api_leaves_the_schema_in_its_header() -> None:
+    def post(value: dict, *headers: bytes) -> tuple[int, dict]:
+        return broker.ask("POST", "/topics/headed/records", {"value": {**value, "schema_in_header": True}, "headers": [
+            {"name": "__value_schema_id", "value": {"base64": base64.b64encode(header).decode()}} for header in headers]})
+
+    create(client, "headed")
+    version = registry.add('syntax = "proto3"; message A {} message B { int32 n = 1; }', "PROTOBUF", "headed")
+    guid = b"\1" + uuid.UUID(version["guid"]).bytes
+    for value, headers, message in (({"json": {}}, [], "needs a header"), ({"json": {}}, [guid[:9]], "needs a header"), ({"json": {}}, [b""], "needs a header"),
+                                    ({"json": {}}, [b"\1" * 17], "schema 01010101-"), ({"json": {"x": 1}}, [guid], "match schema " + version["guid"]),
+                                    ({"json": {}, "version": 1}, [guid], "only the header"), ({"text": "{}"}, [guid], "is encoded with a schema")):
+        status, body = post(value, *headers)
+        assert status == 400 and message in str(body), body
+    for value, header in (({"json": {"n": 5}, "type": "B"}, guid + b"\0"), ({"json": {}}, guid + b"\2\2"), ({"json": {"id": 1}}, framed(OLD, b""))):
+        status, body = post(value, header)
+        assert status == 201 and "value_schema_id" not in body, body
+    assert consume("headed", "-f", "%s{hex},") == "0805,,02,"
+    headers = [base64.b64decode(json.loads(line)["headers_base64"][1]) for line in consume("headed", "-J").splitlines()[:2]]
+    assert headers == [guid + b"\2\2", guid + b"\0"], headers
+    assert [record["value"]["decoded"]["json"] for record in search("headed")] == ['{"n":5}', "{}", '{"id":1}']
 
 
 def an_export_gives_the_same_bytes() -> None:
@@ -179,5 +201,5 @@ broker = Broker("encoding", [*REGISTRY[1::2], "offsets.topic.num.partitions=1", 
 client = broker.client()
 run(the_command_encodes_three_formats, the_command_stops_at_the_first_mismatch, the_api_encodes_and_names_the_field, an_export_gives_the_same_bytes,
     a_decoded_record_can_be_corrected, a_union_of_records_names_the_event, debeziums_values_are_readable, other_frameworks_records_are_explained,
-    each_context_has_its_own_ids, the_built_in_registry_encodes_too, nothing_is_produced_while_the_registry_is_down)
+    the_api_leaves_the_schema_in_its_header, each_context_has_its_own_ids, the_built_in_registry_encodes_too, nothing_is_produced_while_the_registry_is_down)
 broker.stop()

@@ -20,20 +20,26 @@ function toForm(part, isOneLine = false) {
 }
 const contentOf = ({ kind, content, crlf }) => (kind === 'null' ? null : kind === 'text' && crlf ? content.replaceAll('\n', '\r\n') : content);
 
-/** Returns "SUBJECT@VERSION" for a schema's GUID, which a request to produce does not take, or '' if the registry lacks it. */
+/** Returns "SUBJECT@VERSION" for a schema's GUID, or '' if the registry lacks it. */
 const findVersion = (guid) => get(api`registry/schemas/ids/${guid}/versions`).then(([one]) => (one ? `${one.subject}@${one.version}` : ''), () => '');
 
-/** A key or value that was decoded with a registry's schema is edited as JSON.  `original` keeps that JSON and the `stored` bytes. */
-async function toDecodedForm(part, isOwnRegistry) {
+/** A key or value that was decoded with a registry's schema is edited as JSON.  `original` keeps that JSON, the `stored` bytes,
+ * and the `header` that names the schema, if any. */
+async function toDecodedForm(part, header, isOwnRegistry) {
   const { decoded, schema } = part ?? {};
   if (!decoded || !schema || decoded.cut || decoded.guessed || part.problem) return toForm(part);
   const named = /^\d+$/.test(schema) ? schema : isOwnRegistry ? await findVersion(schema) : '';
   const fields = { content: indentJson(decoded.json) ?? decoded.json, schema: named, type: decoded.format === 'protobuf' ? decoded.type : '' };
-  return { ...fields, kind: 'json', branches: decoded.branches, original: { ...fields, format: decoded.format.toUpperCase(), stored: toForm(part) } };
+  return { ...fields, kind: 'json', branches: decoded.branches, original: { ...fields, format: decoded.format.toUpperCase(), stored: toForm(part), header } };
 }
 
 /** An unchanged copy is sent as its bytes, because encoding may give others. */
 const asSent = (part) => (part.kind === 'json' && part.original && ['content', 'schema', 'type'].every((name) => part[name] === part.original[name]) ? part.original.stored : part);
+
+const schemaHeaderOf = (name, headers) => headers.findLast((header) => header.name === `__${name}_schema_id`)?.value.content;
+
+/** An edited copy keeps its schema in a header, as long as the user changes neither of the two. */
+const keepsHeader = (name, { schema, original }, headers) => Boolean(original?.header) && schema === original.schema && original.header === schemaHeaderOf(name, headers);
 
 const asBase64 = (part) => (part.kind === 'base64' || part.kind === 'null' ? contentOf(part) : toBase64(contentOf(part)));
 
@@ -59,20 +65,20 @@ function convert(shown, kind) {
   return text ? { ...rest, content: text.content, crlf: text.crlf } : { ...rest, content: '', before: part };
 }
 
-function toApi(part) {
+function toApi(part, isSchemaInHeader = false) {
   if (part.kind !== 'json') return part.kind === 'null' ? null : { [part.kind]: contentOf(part) };
   const schema = part.schema?.trim();
-  const choice = schema && (/^\d+$/.test(schema) ? { schema_id: Number(schema) } : splitVersion(schema));
+  const choice = isSchemaInHeader ? { schema_in_header: true } : schema && (/^\d+$/.test(schema) ? { schema_id: Number(schema) } : splitVersion(schema));
   return { json: part.content, type: part.type || undefined, branches: part.branches, ...choice };
 }
 
 /** Says what encoding an edited copy changes besides the edit. */
 function describeEncoding(name, part, headers) {
-  const header = `__${name}_schema_id`;
+  const hasPrefix = !keepsHeader(name, part, headers);
   if (asSent(part).kind !== 'json' || !part.original) return '';
   return [
-    !part.schema.trim() && `The edited ${name} gets the topic's latest schema, unless you name another.`,
-    headers.some((one) => one.name === header) && `The edited ${name} begins with its schema's ID, so the header ${header} is left out.`,
+    hasPrefix && !part.schema.trim() && `The edited ${name} gets the topic's latest schema, unless you name another.`,
+    hasPrefix && schemaHeaderOf(name, headers) != null && `The edited ${name} begins with its schema's ID, so the header __${name}_schema_id is left out.`,
     part.original.format === 'JSON' && `The edited ${name} is sent as compact JSON, without its spaces and \\u escapes.`,
     part.original.format === 'PROTOBUF' && /"\d+":/.test(part.content) && 'Fields that are only a number are unknown to the schema, and may change their encoding.',
   ].filter(Boolean).join(' ');
@@ -173,7 +179,7 @@ const looksLikeJson = ({ kind, content }) => kind === 'text' && /^\s*[{[]/.test(
 function findDoubt(record, examples) {
   const plain = ['value', 'key'].find((name) => examples[name] && record[name].kind === 'text');
   if (plain) return `The topic's ${plain}s have a schema (${TYPES[examples[plain].schema_type]}), but this ${plain} is plain text. Consumers that expect the schema will fail on it.`;
-  const keepsSchema = ({ kind, schema, original }) => original && (kind === 'base64' || (kind === 'json' && schema && schema === original.schema));
+  const keepsSchema = ({ kind, schema, original }) => original && (kind === 'base64' || (kind === 'json' && (schema || original.header) && schema === original.schema));
   const other = ['value', 'key'].find((name) => examples[name] && keepsSchema(record[name]) && record[name].original.format !== examples[name].schema_type);
   if (other) return `The topic's ${other}s are ${TYPES[examples[other].schema_type]}, but this ${other} is ${TYPES[record[other].original.format]}. Consumers that expect the topic's schema will fail on it.`;
   if (looksLikeJson(record.value) && indentJson(record.value.content) == null) return 'The value looks like JSON but is not valid JSON.';
@@ -212,8 +218,8 @@ function Form({ initial }) {
     if (doubt) return;
     const sent = await send('POST', api`topics/${topic}/records`, {
       partition: partition === '' ? null : Number(partition),
-      key: toApi(key),
-      value: toApi(value),
+      key: toApi(key, keepsHeader('key', key, headers)),
+      value: toApi(value, keepsHeader('value', value, headers)),
       headers: headers.map((header) => ({ name: header.name, value: toApi(header.value) })),
     });
     // Both ways leave the form, so that the user does not send the record twice.
@@ -272,7 +278,7 @@ async function copyRecord(topic, position, daemon) {
     throw new Error(`This record is too large to be sent from here. This command sends it again:\n${commands.map((one) => withBroker(one, daemon)).join(' | ')}`);
   }
   const headers = record.headers.map(({ name, value }) => ({ name, value: toForm(value, true) }));
-  const [key, value] = await Promise.all([record.key, record.value].map((part) => toDecodedForm(part, usesOwnRegistry(daemon))));
+  const [key, value] = await Promise.all(['key', 'value'].map((name) => toDecodedForm(record[name], schemaHeaderOf(name, headers), usesOwnRegistry(daemon))));
   return { topic, places: [{ topic, partition }, originOf(record)], key, value, headers };
 }
 

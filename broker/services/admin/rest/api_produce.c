@@ -265,6 +265,15 @@ static bool place_scheduled_record(struct http_call *call, const struct metadata
 
 /* ---- the request ---- */
 
+static struct record_header *last_new_header(const struct new_record *record, struct str name)
+{
+    for (int32_t i = record->header_count - 1; i >= 0; i--) {
+        if (str_equal(record->headers[i].key, name))
+            return &record->headers[i];
+    }
+    return NULL;
+}
+
 static void remove_new_headers(struct new_record *record, struct str name)
 {
     int32_t kept = 0;
@@ -280,11 +289,18 @@ static void remove_new_headers(struct new_record *record, struct str name)
 static bool set_key_and_value(struct http_call *call, struct new_record *record, struct new_part parts[2])
 {
     for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++) {
+        struct record_header *header = last_new_header(record, schema_header_name(part));
+
         if (str_is_null(parts[part].json))
             continue;
+        if (header != NULL)
+            parts[part].header = header->value;
         if (!new_part_encode(call, part, &parts[part]))
             return false;
-        remove_new_headers(record, schema_header_name(part)); /* it would override the new ID */
+        if (header != NULL && parts[part].is_schema_in_header)
+            header->value = parts[part].header;
+        else
+            remove_new_headers(record, schema_header_name(part)); /* it would override the new ID */
     }
     record->key = parts[RECORD_KEY].bytes;
     record->value = parts[RECORD_VALUE].bytes;
@@ -309,9 +325,9 @@ void handle_post_record(struct http_call *call)
     json_put_number(&call->response_body, "partition", record.partition);
     json_put_number(&call->response_body, "offset", offset);
     json_put_number(&call->response_body, "time_ms", record.time_ms);
-    if (!str_is_null(parts[RECORD_KEY].json))
+    if (!str_is_null(parts[RECORD_KEY].json) && !parts[RECORD_KEY].is_schema_in_header)
         json_put_number(&call->response_body, "key_schema_id", load_be32(record.key.at + 1));
-    if (!str_is_null(parts[RECORD_VALUE].json))
+    if (!str_is_null(parts[RECORD_VALUE].json) && !parts[RECORD_VALUE].is_schema_in_header)
         json_put_number(&call->response_body, "value_schema_id", load_be32(record.value.at + 1));
     if (parts[RECORD_KEY].warning != NULL)
         json_put_text(&call->response_body, "key_warning", str_of(parts[RECORD_KEY].warning));

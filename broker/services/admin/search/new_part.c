@@ -20,13 +20,14 @@ void new_part_read(struct json_item item, struct new_part *ret)
 {
     struct schema_choice *choice = &ret->choice;
     struct json_item base64 = {0}, json = {0}, branches = {0}, id = {0}, version = {0};
-    bool has_text;
+    bool has_text, has_choice;
 
     *ret = (struct new_part){0};
     if (!JSON_READ_FIELDS(item, {"text", .text = &ret->bytes}, {"base64", .item = &base64},
                           {"json", .item = &json}, {"branches", .item = &branches},
                           {"schema_id", .item = &id}, {"version", .item = &version},
-                          {"subject", .text = &choice->subject}, {"type", .text = &choice->message}))
+                          {"subject", .text = &choice->subject}, {"type", .text = &choice->message},
+                          {"schema_in_header", .flag = &ret->is_schema_in_header}))
         return;
     has_text = !str_is_null(ret->bytes);
     /* A string may hold the JSON, because many JSON libraries would round its large numbers. */
@@ -37,16 +38,21 @@ void new_part_read(struct json_item item, struct new_part *ret)
     choice->version = read_schema_number(version);
     if (choice->id != 0 && choice->version != 0)
         json_fail(item, "give either \"schema_id\" or \"version\"");
-    if (str_is_null(ret->json) && (choice->id != 0 || choice->version != 0 || !str_is_null(choice->subject) ||
-                                   !str_is_null(choice->message) || !str_is_null(ret->branches)))
+    has_choice = choice->id != 0 || choice->version != 0 || !str_is_null(choice->subject);
+    if (has_choice && ret->is_schema_in_header)
+        json_fail(item, "with \"schema_in_header\", only the header names the schema");
+    if (str_is_null(ret->json) && (has_choice || ret->is_schema_in_header || !str_is_null(choice->message) ||
+                                   !str_is_null(ret->branches)))
         json_fail(item, "only \"json\" is encoded with a schema");
 }
 
 static enum pst_status encode_for_call(struct http_call *call, enum record_part which, struct new_part *part,
-                                       struct buf *to, struct buf *reason)
+                                       struct buf *to, size_t *ret_header_length, struct buf *reason)
 {
     struct schema_cache *cache = schema_cache_of_call(call);
     enum pst_status status;
+    struct schema_choice choice = part->choice;
+    struct schema_id named;
     struct schema *schema;
     struct buf warning;
     const struct schema_input input = {
@@ -56,10 +62,20 @@ static enum pst_status encode_for_call(struct http_call *call, enum record_part 
         buf_append_text(reason, "the broker knows no schemas; register one, or set schema.registry.url");
         return PST_NOT_FOUND;
     }
-    status = encoder_find_schema(cache, &part->choice, call->values[0], which, &schema, reason);
+    if (part->is_schema_in_header) {
+        if (!schema_id_of_header(part->header, &named)) {
+            buf_printf(reason, "the record needs a header %.*s with a schema's GUID or ID",
+                       STR_FORMAT(schema_header_name(which)));
+            return PST_INVALID;
+        }
+        choice.id_or_guid = &named;
+    }
+    status = encoder_find_schema(cache, &choice, call->values[0], which, &schema, reason);
     buf_init(&warning, reason->length_max);
     if (status == PST_OK && !encoder_run(schema, &input, to, reason))
         status = PST_INVALID;
+    if (status == PST_OK && part->is_schema_in_header)
+        *ret_header_length = encoder_header_length(schema, buf_view(to));
     if (warning.length > 0)
         part->warning = arena_str_dup(call->arena, buf_view(&warning));
     buf_free(&warning);
@@ -70,14 +86,20 @@ static enum pst_status encode_for_call(struct http_call *call, enum record_part 
 bool new_part_encode(struct http_call *call, enum record_part which, struct new_part *part)
 {
     const char *field = which == RECORD_KEY ? "key" : "value";
+    size_t header_length = 0;
+    const char *copy = NULL;
     struct buf bytes, reason;
     enum pst_status status;
 
     buf_init(&bytes, ENCODED_BYTES_MAX);
     buf_init(&reason, 8192);
-    status = encode_for_call(call, which, part, &bytes, &reason);
+    status = encode_for_call(call, which, part, &bytes, &header_length, &reason);
     if (status == PST_OK)
-        part->bytes = str_of_bytes(arena_str_dup(call->arena, buf_view(&bytes)), bytes.length);
+        copy = arena_str_dup(call->arena, buf_view(&bytes));
+    if (copy != NULL) {
+        part->header = str_of_bytes(copy, header_length);
+        part->bytes = str_of_bytes(copy + header_length, bytes.length - header_length);
+    }
     if (status != PST_OK && status != PST_NOMEM)
         http_problem(call, status == PST_IO ? 503 : 400, NULL, field, "%s: %.*s", field,
                      STR_FORMAT(buf_view(&reason)));

@@ -13,14 +13,17 @@ struct new_part {
     struct str json;     /* null: there is nothing to encode */
     struct str branches; /* of Avro's unions, as JSON; may be null */
     struct schema_choice choice;
-    const char *warning; /* about an ambiguous value, in the call's arena; may be NULL */
+    bool is_schema_in_header; /* and not before the bytes */
+    struct str header;        /* then the value of that header */
+    const char *warning;      /* about an ambiguous value, in the call's arena; may be NULL */
 };
 
 /* Reads {"text": ...}, {"base64": ...} or {"json": ...}, if `item` is there. The result borrows from the
  * request. */
 void new_part_read(struct json_item item, struct new_part *ret);
-/* Sets `bytes` and `warning` from `json`, for the topic in the call's path. May wait for the registry.
- * Returns false if it has ended the call with an error. */
+/* Sets `bytes` and `warning` from `json`, for the topic in the call's path. With is_schema_in_header it takes
+ * the schema from `header`, which it replaces. May wait for the registry. Returns false if it has ended the
+ * call with an error. */
 MUST_CHECK bool new_part_encode(struct http_call *call, enum record_part which, struct new_part *part);
 /* Adds the field "key" or "value" to the response: JSON for the topic's schema, or null without one. It waits
  * and fails like new_part_encode. */
