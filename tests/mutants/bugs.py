@@ -205,7 +205,7 @@ SIMULATION_BUGS = {
         "test_crash_follower", "broker/core/log/flusher.c", "fd >= 0 && log->env.files->fdatasync",
         "fd >= 0 && !log_is_mapped(log) && log->env.files->fdatasync"),
     "a mapped window outlives the truncation of its log": (
-        "test_crash_follower", "broker/core/log/window.c", "window->segment != log_active(log) || position + size_bytes", "position + size_bytes"),
+        "test_crash_follower", "broker/core/log/window.c", "WINDOW_ALLOCATED || window->segment != log_active(log)", "WINDOW_ALLOCATED"),
     "preallocation for writes zeroes the last page of a segment": (
         "test_crash_log", "broker/core/log/window.c", "if (window->kind == WINDOW_ALLOCATED) {",
         "if (window->kind == WINDOW_ALLOCATED) { fallocate(window->segment->fd, 3, tail - tail % 4096, 4096);"),
@@ -359,9 +359,10 @@ RULE_BUGS = {
 LIMIT_UNIT, LIMIT_BROKER = "tests/unit/broker/core/log/manager/test_disk_limit.c", "tests/integration/storage/test_disk_limit_rules.py"
 LIMIT_CLEANUP = "tests/unit/broker/core/log/manager/test_limit_cleanup.c"
 LOG_LIMIT, LIMIT_PLAN = "broker/core/log/log_limit.c", "broker/core/log/manager/limit_plan.c"
+LIMIT_WATCH = "broker/core/log/manager/limit_watch.c"
 DISK_LIMIT_BUGS = {
     "deletes compacted records": Bug(LIMIT_UNIT, LOG_LIMIT, "if (config->compact)", "if (false)"),
-    "deletes records without retention": Bug(LIMIT_UNIT, LOG_LIMIT, "config->retention_ms < 0", "false"),
+    "deletes records without retention": Bug(LIMIT_UNIT, LOG_LIMIT, "disk_limit_spares(config->retention_ms, config->retention_bytes)", "false"),
     "ignores a pause": Bug(LIMIT_UNIT, LOG_LIMIT, "config->cleanup_paused", "false"),
     "ignores an unconfirmed retention": Bug(LIMIT_UNIT, LIMIT_PLAN, "log_manager_may_retain(plan->manager, entry)", "true"),
     "deletes from a short log": Bug(LIMIT_UNIT, LOG_LIMIT, "log_is_in(log, LOG_SHORT)", "false"),
@@ -381,13 +382,24 @@ DISK_LIMIT_BUGS = {
     "does not wait for the floors": Bug(LIMIT_CLEANUP, LOG_LIMIT, "now_us < log_dir_limit(log->dir)->floors_due_us", "false"),
     "lets no delayed record move": Bug(LIMIT_CLEANUP, LOG_LIMIT, "log_dir_limit(log->dir)->is_reached", "false"),
     "does not count open segments": Bug(LIMIT_CLEANUP, "broker/core/log/files/trash.c", "bytes += open->segment->size_bytes", "(void)0"),
+    "does not count snapshots": Bug(LIMIT_CLEANUP, "broker/core/log/files/segment.c", '".txnindex", ".snapshot", KEY', '".txnindex", KEY'),
+    "cuts small tiered segments": Bug(LIMIT_CLEANUP, LIMIT_PLAN, "next->size_bytes < choice->small_bytes", "false"),
+    "trusts times from before the clock was set back": Bug(LIMIT_UNIT, LOG_LIMIT, "while (newest_ms > now_ms", "while (newest_ms == INT64_MAX"),
+}
+# Bugs that only show on a disk whose free space follows from its files.
+LIMITED_DISK_BUGS = {
+    "does not add up the directories of a disk": (LIMIT_WATCH, "if (!disk->is_shared)", "if (true)"),
+    "ignores what another directory must keep": (LIMIT_PLAN, "+= measure_kept_bytes(plan, i)", "+= 0 * measure_kept_bytes(plan, i)"),
+    "waits for the store without room": (LIMIT_WATCH, "log_dir_spare_bytes(own->dir)", "INT64_MAX"),
+    "measures the room only once a second": ("broker/core/log/files/log_dir.c", "log_dir_room_bytes(dir) <= COUNTED_ROOM_BYTES &&", "false &&"),
 }
 # The simulations must find these bugs too.
 LIMIT_HISTORY_BUGS = ["deletes compacted records", "deletes records without retention", "ignores a pause", "deletes unfinished jobs",
                       "deletes dead letters", "deletes an open transaction"]
 LIMIT_CRASH_BUGS = [*LIMIT_HISTORY_BUGS, "ignores an unconfirmed retention", "does not wait for the backup", "takes tiered segments in their turn",
                     "drops the remote part", "deletes from a mirror's copy", "does not wait for a compaction", "takes finished jobs in their turn",
-                    "does not wait for the floors", "lets no delayed record move", "does not count open segments"]
+                    "does not wait for the floors", "lets no delayed record move", "does not count open segments", "does not count snapshots",
+                    "cuts small tiered segments", "trusts times from before the clock was set back"]
 
 JOURNAL_CASES, HISTORIES = "tests/sim/test_crash_journal.c", "tests/sim/broker/test_histories.c"
 FLUSHER, TICKET, ROUND, CHECKPOINT, REPLAY, RECOVERY = (
@@ -460,6 +472,7 @@ BUGS = {
     "sim: histories: journal: recovery reports a torn page as a loss": Bug(HISTORIES, *UNSYNCED_SIGNS),
     "rule: journal: recovery reports a torn page as a loss": Bug("tests/unit/broker/core/log/test_lost_end.c", *UNSYNCED_SIGNS),
     **{"sim: the disk limit " + name: DISK_LIMIT_BUGS[name]._replace(test="tests/sim/test_crash_limit.c") for name in LIMIT_CRASH_BUGS},
+    **{"sim: the disk limit " + name: Bug("tests/sim/test_limited_disk.c", *bug) for name, bug in LIMITED_DISK_BUGS.items()},
     **{"sim: histories: the disk limit " + name: DISK_LIMIT_BUGS[name]._replace(test="tests/sim/broker/test_histories.c") for name in LIMIT_HISTORY_BUGS},
     **{"rule: the disk limit " + name: bug for name, bug in DISK_LIMIT_BUGS.items()},
     **{"node: " + name: bug for name, bug in NODE_BUGS.items()},

@@ -25,7 +25,8 @@
 #define SEGMENT_BYTES     5000
 #define TABLE_VALUE_BYTES 35000 /* one is enough for the limit to ask for a compaction */
 #define DISK_BYTES        400000
-#define SETTLE_SECONDS    20 /* the limit may wait for a floor, then for a reader, and then to report */
+#define SETTLE_SECONDS    20  /* the limit may wait for a floor, then for a reader, and then to report */
+#define UNMEASURED_BYTES  300 /* the aborts in an active segment count once it is sealed */
 #define DAY_MS            86400000
 
 /* The kind is also the log's partition. The kinds from COMPACTED on are spared whole. */
@@ -68,6 +69,9 @@ struct run {
     int64_t spared_from[KINDS];
     int64_t copies_end[STEPS + 1]; /* for each start of DELAYED, the end of the records that were moved from
                                       below it */
+    unsigned step;
+    unsigned clock_step;               /* the clock was set back in this step; 0: never */
+    unsigned written_in[KINDS][STEPS]; /* the step of each record of BY_TIME, BY_SIZE and TIERED */
     int64_t limit_bytes;
     int64_t found_bytes;      /* in use when that limit was set */
     struct log_slice stopped; /* of BY_TIME, in a response that its consumer does not read */
@@ -270,6 +274,10 @@ static void append(struct run *run, enum kind kind)
 
     spec.value_bytes =
         kind == TABLE ? TABLE_VALUE_BYTES : dice_roll(&run->dice, kind < COMPACTED ? 4000 : 300);
+    if (kind == BY_SIZE) /* each producer writes once, and makes the later snapshots larger */
+        spec.producer_id = 1000 + run->step;
+    if (kind == BY_TIME || kind == BY_SIZE || kind == TIERED)
+        run->written_in[kind][run->end[kind]] = run->step;
     if (kind == MIRRORED)
         log_set_config(fixture->log, &plain);
     if (kind == IN_TXN)
@@ -395,19 +403,48 @@ static int64_t bytes_for_the_store(const struct run *run)
     return bytes;
 }
 
-static void check_space(const struct run *run)
+static void check_space(struct run *run)
 {
     int64_t room_bytes = (DISK_BYTES - run->limit_bytes) / 4;
+    struct limit_plan plan = {
+        .manager = run->live.manager, .limit_bytes = run->limit_bytes, .is_preview = true};
     char obstacle[LIMIT_TEXT_BYTES];
 
+    manual_clock_advance_ms(&run->live.fixture.clock, LIMIT_OPEN_MS); /* for a deletion in the last pass */
+    assert_int_equal(limit_plan_make(&plan), PST_OK);
+    limit_plan_free(&plan);
+    require(run, plan.used_bytes + UNMEASURED_BYTES >= occupied_bytes(run), BY_SIZE,
+            "or another has files that the limit does not count");
     if (log_manager_limit_is_exceeded(run->live.manager, 0, obstacle))
         return;
-    /* The limit leaves the empty logs alone, and each of them has a snapshot. */
-    require(run, occupied_bytes(run) - bytes_for_the_store(run) <= run->limit_bytes + 200, BY_TIME,
-            "or another stays above the limit");
+    require(run, occupied_bytes(run) - bytes_for_the_store(run) <= run->limit_bytes + UNMEASURED_BYTES,
+            BY_TIME, "or another stays above the limit");
     require(run,
-            occupied_bytes(run) <= max_i64(run->limit_bytes, run->found_bytes) + max_i64(room_bytes, 0) + 200,
+            occupied_bytes(run) <=
+                max_i64(run->limit_bytes, run->found_bytes) + max_i64(room_bytes, 0) + UNMEASURED_BYTES,
             TIERED, "or a backup fills the disk while it waits for the store");
+}
+
+/* Returns the step in which the log's first segment got its last record. A segment from before the clock was
+ * set back is as old as the first one from after that. */
+static unsigned step_of_first_segment(const struct run *run, enum kind kind)
+{
+    struct log *log = run->live.logs[kind];
+    struct limit_segment segment;
+
+    for (int64_t offset = log_offsets(log).start; log_limit_segment(log, offset, NULL, &segment);
+         offset = segment.end_offset)
+        if (run->written_in[kind][offset] >= run->clock_step)
+            return run->written_in[kind][segment.end_offset - 1];
+    return STEPS;
+}
+
+/* The limit has just deleted, or rolled for the store, the segment of `kind` that ends at this offset. */
+static void check_turn(const struct run *run, enum kind kind, int64_t end_offset)
+{
+    for (enum kind other = BY_TIME; other <= BY_SIZE; other++)
+        require(run, run->written_in[kind][end_offset - 1] <= step_of_first_segment(run, other), kind,
+                "has given up a segment while another keeps an older one");
 }
 
 /* Sets a new limit, or lets the last one meet what has been appended since. */
@@ -416,6 +453,8 @@ static void apply_limit(struct run *run)
     struct directory *dir = &run->live;
     bool is_new = run->limit_bytes == 0 || dice_hit(&run->dice, 2);
     int64_t lost_before = lost_records(dir), occupied_before, kept_bytes;
+    int64_t starts[] = {log_offsets(dir->logs[BY_TIME]).start, log_offsets(dir->logs[BY_SIZE]).start};
+    int64_t tiered_active = log_backlog(dir->logs[TIERED], INT64_MAX).active_offset;
 
     if (is_new) {
         log_manager_set_limit(dir->manager, (struct disk_limit){0});
@@ -430,6 +469,12 @@ static void apply_limit(struct run *run)
         raise_floors(run);
     }
     check_space(run);
+    for (enum kind kind = BY_TIME; kind <= BY_SIZE; kind++)
+        if (log_offsets(dir->logs[kind]).start > starts[kind])
+            check_turn(run, kind, log_offsets(dir->logs[kind]).start);
+    if (log_backlog(dir->logs[TIERED], INT64_MAX).active_offset >
+        tiered_active) /* which makes a tiny object */
+        check_turn(run, TIERED, run->end[TIERED]);
     /* The rolls of the cleanup write a few indexes and snapshots. */
     if (is_new && kept_bytes + 500 <= run->limit_bytes) {
         require(run, lost_records(dir) == lost_before, BY_TIME,
@@ -451,6 +496,10 @@ static void take_step(struct run *run)
     struct log *log = run->live.fixture.log = run->live.logs[kind];
 
     manual_clock_advance_ms(&run->live.fixture.clock, 10);
+    if (run->clock_step == 0 && dice_hit(&run->dice, STEPS)) {
+        run->clock_step = run->step;
+        run->live.fixture.clock.wall_base_ms -= DAY_MS / 48; /* more than a run lasts */
+    }
     if (log_append_blocks(log))
         log_append_prepare(log);
     if (choice < 13) {
@@ -476,7 +525,7 @@ static unsigned simulate(uint64_t seed, const char *image)
     run.live.fixture.env.files = &crash_files;
     crash_disk_begin(run.live.fixture.root, before_file_operation, &run);
     open_directory(&run.live, run.live.fixture.root);
-    for (unsigned i = 0; i < STEPS; i++)
+    for (run.step = 1; run.step < STEPS; run.step++)
         take_step(&run);
     crash(&run);
     segment_unref(run.stopped.segment);

@@ -522,13 +522,18 @@ void log_dir_note_busy(struct log_dir *dir)
         atomic_store_explicit(&dir->has_appends, true, memory_order_relaxed);
 }
 
-/* A burst can fill a small disk between two periodic checks of its limit. The check also refreshes the room.
- */
+/* A burst can use up the counted room between two periodic checks. So a check also runs after each
+ * LIMIT_CHECK_BYTES, and whenever the room has shrunk by a quarter or a third. It applies the limit, and
+ * measures the room again. */
 static void take_counted_room(struct log_dir *dir, int64_t size_bytes)
 {
     int64_t room_bytes = atomic_fetch_sub_explicit(&dir->room_bytes, size_bytes, memory_order_relaxed);
+    int64_t left_bytes = room_bytes - size_bytes;
 
-    if (dir->limit.bytes > 0 && (room_bytes & (LIMIT_CHECK_BYTES - 1)) < size_bytes)
+    if (dir->limit.check == NULL || room_bytes < 0)
+        return;
+    if ((room_bytes & (LIMIT_CHECK_BYTES - 1)) < size_bytes ||
+        (room_bytes ^ left_bytes) > left_bytes / 2) /* one of the highest bits has changed */
         workers_submit_unless_queued(dir->limit.check_pool, dir->limit.check);
 }
 

@@ -158,11 +158,14 @@ static void apply_dir_limit(struct limit_pass *pass, const struct limit_plan *wa
         limit_plan_explain(&plan, outcome->obstacle);
         pthread_mutex_lock(&pass->manager->mutex);
         pass->file_bytes = plan.file_bytes;
+        pass->neighbor_kept_bytes = plan.neighbor_kept_bytes;
         pthread_mutex_unlock(&pass->manager->mutex);
         limit->spared_bytes = plan.spared_bytes;
         if (!pass->has_read_history)
             read_limit_history(pass);
         outcome->has_helped |= carry_out_limit_plan(pass, &plan) || plan.used_bytes <= plan.limit_bytes;
+        if (plan.freed_bytes > 0 && !pass->manager->stopping)
+            log_manager_add_removal_job(pass->manager, &pass->manager->dirs[pass->dir]);
         save_limit_history(pass);
     }
     if (!plan.skips_store)

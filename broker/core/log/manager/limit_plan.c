@@ -184,6 +184,16 @@ static void choose_segments(struct limit_plan *plan, struct heap *heap)
     }
 }
 
+/* An emptied log still has its producers' snapshot. */
+static void count_empty_log(struct limit_plan *plan, struct log *log)
+{
+    int64_t bytes = log_side_bytes_above(log, -1);
+
+    plan->used_bytes += bytes;
+    plan->file_bytes += bytes;
+    plan->spared_bytes += bytes;
+}
+
 static enum pst_status hold_limit_choices(struct limit_plan *plan)
 {
     size_t count;
@@ -191,10 +201,15 @@ static enum pst_status hold_limit_choices(struct limit_plan *plan)
 
     plan->choices = entries == NULL ? NULL : malloc((count + 1) * sizeof *plan->choices);
     for (size_t i = 0; entries != NULL && i < count; i++) {
-        if (plan->choices != NULL && entries[i]->dir == plan->dir && log_size_bytes(entries[i]->log) > 0)
+        bool counts = plan->choices != NULL && entries[i]->dir == plan->dir;
+
+        if (counts && log_size_bytes(entries[i]->log) > 0) {
             add_limit_choice(plan, entries[i]);
-        else
-            log_manager_release(plan->manager, entries[i]);
+            continue;
+        }
+        if (counts)
+            count_empty_log(plan, entries[i]->log);
+        log_manager_release(plan->manager, entries[i]);
     }
     free(entries);
     return plan->choices == NULL ? PST_NOMEM : PST_OK;
@@ -218,6 +233,51 @@ static int64_t measure_journal(const struct log_dir *dir)
     return bytes;
 }
 
+/* Returns what another directory must keep. What waits for a cleanup or for the store counts only beyond the
+ * excess that this directory tolerates. */
+static int64_t measure_kept_bytes(const struct limit_plan *plan, unsigned dir)
+{
+    struct limit_plan other = {.manager = plan->manager, .dir = dir, .is_preview = plan->is_preview};
+    bool has_floors = plan->is_preview || log_dir_limit(log_manager_dir(plan->manager, dir))->is_reached;
+    int64_t lasting_bytes = 0, unready_bytes = 0;
+
+    (void)!hold_limit_choices(&other); /* without memory, it has no choices */
+    for (size_t i = 0; i < other.count; i++) {
+        const struct limit_choice *choice = &other.choices[i];
+
+        if (!plan->is_preview && !log_manager_may_retain(plan->manager, choice->entry))
+            continue;
+        unready_bytes += log_bytes_above(choice->log, choice->bound.ready_offset);
+        if (!choice->has_floor || (has_floors && choice->bound.awaited_end == 0))
+            lasting_bytes += max_i64(choice->spared_bytes - choice->dirty_bytes, 0);
+    }
+    limit_plan_free(&other);
+    if (plan->is_preview)
+        return lasting_bytes;
+    return max_i64(lasting_bytes,
+                   unready_bytes - log_manager_tolerated_bytes(plan->manager, dir, plan->limit_bytes));
+}
+
+/* The other directories give up what does not fit beside this one's spared records. */
+static void count_neighbors(struct limit_plan *plan, const struct log_dir *dir)
+{
+    struct log_manager *manager = plan->manager;
+    struct neighbor_bytes bytes;
+    int64_t yielded_bytes;
+
+    if (!log_manager_neighbor_bytes(manager, plan->dir, plan->limit_bytes, 0).is_shared)
+        return;
+    for (unsigned i = 0; i < manager->dir_count; i++)
+        if (i != plan->dir && log_dir_shares_disk(dir, log_manager_dir(manager, i)))
+            plan->neighbor_kept_bytes += measure_kept_bytes(plan, i);
+    bytes = log_manager_neighbor_bytes(manager, plan->dir, plan->limit_bytes, plan->neighbor_kept_bytes);
+    yielded_bytes = clamp_i64(plan->spared_bytes + bytes.counted - plan->tolerated_bytes - plan->limit_bytes,
+                              0, bytes.counted - bytes.kept);
+    plan->used_bytes += bytes.counted;
+    plan->spared_bytes += bytes.counted - yielded_bytes;
+    plan->awaited_bytes += yielded_bytes;
+}
+
 static void count_other_files(struct limit_plan *plan, struct log_dir *dir)
 {
     struct trash *trash = plan->manager->env.trash;
@@ -225,11 +285,11 @@ static void count_other_files(struct limit_plan *plan, struct log_dir *dir)
     int64_t deleted_bytes = trash_kept_bytes(trash, dir, LIMIT_OPEN_MS);
     int64_t closing_bytes =
         plan->skips_cleanup ? 0 : max_i64(deleted_bytes - trash_kept_bytes(trash, dir, READER_WAIT_MS), 0);
-    int64_t bytes = journal_bytes + deleted_bytes +
-                    log_manager_neighbor_bytes(plan->manager, plan->dir, plan->limit_bytes);
+    int64_t bytes = journal_bytes + deleted_bytes;
 
     plan->file_bytes += journal_bytes;
     plan->spared_bytes += bytes - closing_bytes;
+    count_neighbors(plan, dir);
     plan->used_bytes += bytes + limit_set_aside_bytes(dir, plan->limit_bytes, plan->spared_bytes);
     plan->awaited_bytes += closing_bytes;
 }

@@ -49,10 +49,11 @@ struct limit_plan {
     struct limit_choice *choices; /* one for each log that has records */
     size_t count;
     int64_t used_bytes;
-    int64_t file_bytes;    /* the part of used_bytes in indexes, snapshots and the journal */
-    int64_t freed_bytes;   /* what can go at once */
-    int64_t awaited_bytes; /* what counts as freed, but waits for a cleanup or for the object store */
-    int64_t spared_bytes;  /* if these exceed the limit, the plan loses no record */
+    int64_t file_bytes;          /* the part of used_bytes in indexes, snapshots and the journal */
+    int64_t freed_bytes;         /* what can go at once */
+    int64_t awaited_bytes;       /* what counts as freed, but waits for a cleanup or for the object store */
+    int64_t spared_bytes;        /* if these exceed the limit, the plan loses no record */
+    int64_t neighbor_kept_bytes; /* what the other directories of its disk must keep, if they share a limit */
     const struct limit_choice
         *first_waiting;                /* has the first chosen segment that waits for the store; or NULL */
     const struct limit_choice *oldest; /* has the oldest segment that the limit could delete; or NULL */

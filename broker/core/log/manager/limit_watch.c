@@ -104,6 +104,7 @@ struct shared_disk {
     int64_t dir_count;      /* at least 1 */
     int64_t neighbor_bytes; /* what the other directories use */
     int64_t allowed_bytes;  /* what all may use together */
+    bool is_shared;         /* that is less than the sum of their limits */
 };
 
 /* If the directories' limits add up to the whole disk, they would not protect it. The directories then share
@@ -124,14 +125,24 @@ static struct shared_disk survey_disk(const struct log_manager *manager, const s
     disk.allowed_bytes = limit_bytes * disk.dir_count;
     if (disk.size_bytes > 0 && disk.allowed_bytes >= disk.size_bytes / 100 * 99)
         disk.allowed_bytes = max_i64(limit_bytes, disk.size_bytes / 100 * SAFE_DISK_PERCENT);
+    disk.is_shared = disk.allowed_bytes < limit_bytes * disk.dir_count;
     return disk;
 }
 
-/* Each directory keeps an equal part of the allowed bytes, and can use what the others leave. */
-static int64_t counted_neighbor_bytes(const struct shared_disk *disk, int64_t limit_bytes)
+/* Each directory can use what the others leave. It keeps an equal part of the allowed bytes, unless the
+ * others must keep more than the rest. */
+static struct neighbor_bytes weigh_neighbors(const struct shared_disk *disk, int64_t limit_bytes,
+                                             int64_t kept_bytes)
 {
-    return clamp_i64(disk->neighbor_bytes - (disk->allowed_bytes - limit_bytes), 0,
-                     limit_bytes - disk->allowed_bytes / disk->dir_count);
+    int64_t most_bytes = max_i64(disk->allowed_bytes - disk->allowed_bytes / disk->dir_count, kept_bytes);
+    int64_t spare_bytes = disk->allowed_bytes - limit_bytes;
+
+    if (!disk->is_shared)
+        return (struct neighbor_bytes){0};
+    return (struct neighbor_bytes){
+        .counted = max_i64(min_i64(disk->neighbor_bytes, most_bytes) - spare_bytes, 0),
+        .kept = max_i64(min_i64(disk->neighbor_bytes, kept_bytes) - spare_bytes, 0),
+        .is_shared = true};
 }
 
 /* Returns the size that the active segments share. If the spared records left less room than that, the limit
@@ -160,7 +171,7 @@ static void publish_dir_limit(const struct log_manager *manager, struct manager_
 
     watch->other_bytes = aside_bytes + dir->limit_pass.file_bytes +
                          trash_kept_bytes(manager->env.trash, dir->dir, LIMIT_OPEN_MS);
-    limit->neighbor_bytes = counted_neighbor_bytes(&disk, bytes);
+    limit->neighbor_bytes = weigh_neighbors(&disk, bytes, dir->limit_pass.neighbor_kept_bytes).counted;
     watch->used_bytes = watch->log_bytes + watch->other_bytes + limit->neighbor_bytes;
     watch->lowest_bytes = min_i64(watch->lowest_bytes, max_i64(watch->used_bytes, bytes));
     if (watch->period_bytes > bytes / SEGMENTS_PER_LOG) {
@@ -273,7 +284,8 @@ void log_manager_check_limit(struct log_manager *manager)
 
 /* ---- for plans and passes ---- */
 
-int64_t log_manager_neighbor_bytes(struct log_manager *manager, unsigned dir, int64_t limit_bytes)
+struct neighbor_bytes log_manager_neighbor_bytes(struct log_manager *manager, unsigned dir,
+                                                 int64_t limit_bytes, int64_t kept_bytes)
 {
     struct shared_disk disk;
 
@@ -282,24 +294,28 @@ int64_t log_manager_neighbor_bytes(struct log_manager *manager, unsigned dir, in
         count_all_log_sizes(manager);
     disk = survey_disk(manager, &manager->dirs[dir], limit_bytes);
     pthread_mutex_unlock(&manager->mutex);
-    return counted_neighbor_bytes(&disk, limit_bytes);
+    return weigh_neighbors(&disk, limit_bytes, kept_bytes);
 }
 
-/* The excess that a lowered limit has found may wait too. Growth gets at most a quarter of the disk's room.
- */
+/* The excess that a lowered limit has found may wait too. Growth gets at most a quarter of the room
+ * that the limit should leave, and of the room that this excess and other programs do leave. */
 int64_t log_manager_tolerated_bytes(struct log_manager *manager, unsigned dir, int64_t limit_bytes)
 {
     int64_t growth_bytes = max_i64(limit_bytes, OVERRUN_BASE_BYTES_MIN) / 100 * OVERRUN_WAIT_PERCENT;
+    const struct manager_dir *own = &manager->dirs[dir];
+    int64_t room_bytes = log_dir_is_full(own->dir) ? 0 : log_dir_spare_bytes(own->dir);
+    int64_t found_bytes, grown_bytes;
     struct shared_disk disk;
-    int64_t found_bytes;
 
     pthread_mutex_lock(&manager->mutex);
-    disk = survey_disk(manager, &manager->dirs[dir], limit_bytes);
-    found_bytes = max_i64(manager->dirs[dir].limit_watch.lowest_bytes - limit_bytes, 0);
+    disk = survey_disk(manager, own, limit_bytes);
+    found_bytes = max_i64(own->limit_watch.lowest_bytes - limit_bytes, 0);
+    grown_bytes = max_i64(own->limit_watch.used_bytes - limit_bytes - found_bytes, 0);
     pthread_mutex_unlock(&manager->mutex);
-    if (disk.size_bytes > 0)
-        growth_bytes =
-            clamp_i64((disk.size_bytes - disk.allowed_bytes) / 4 / disk.dir_count, 0, growth_bytes);
+    if (disk.size_bytes > 0) {
+        room_bytes = min_i64(room_bytes, disk.size_bytes - disk.allowed_bytes - grown_bytes) + grown_bytes;
+        growth_bytes = clamp_i64(room_bytes / 4 / disk.dir_count, 0, growth_bytes);
+    }
     return found_bytes + growth_bytes;
 }
 

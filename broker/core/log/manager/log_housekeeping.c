@@ -199,8 +199,13 @@ static void run_removal_job(struct worker_job *job)
     struct log_manager *manager = removal->manager;
     struct manager_dir *owner = removal->owner;
     const struct log_dir *dir = owner == NULL ? NULL : owner->dir;
+    unsigned unlink_count = trash_step(manager->env.trash, dir, UNLINKS_PER_STEP);
 
-    if (trash_step(manager->env.trash, dir, UNLINKS_PER_STEP) == UNLINKS_PER_STEP && !manager->stopping) {
+    for (unsigned i = 0; unlink_count > 0 && i < manager->dir_count; i++)
+        if (!log_dir_is_stalled(manager->dirs[i].dir) &&
+            (dir == NULL || log_dir_shares_disk(dir, manager->dirs[i].dir)))
+            log_dir_refresh_room(manager->dirs[i].dir);
+    if (unlink_count == UNLINKS_PER_STEP && !manager->stopping) {
         workers_submit(manager->env.syncers, job); /* let other jobs run first */
         return;
     }
@@ -216,7 +221,7 @@ static void run_removal_job(struct worker_job *job)
 /* An unlink can wait behind all writes of a saturated disk, and then one job removes fewer segments than
  * producers fill. So each tick adds a job while the earlier ones are busy. One thread is left for syncs. A
  * directory can have one more job of its own. */
-static void add_removal_job(struct log_manager *manager, struct manager_dir *owner)
+void log_manager_add_removal_job(struct log_manager *manager, struct manager_dir *owner)
 {
     unsigned thread_count = workers_thread_count(manager->env.syncers);
     struct removal_job *removal = NULL;
@@ -244,7 +249,7 @@ static void watch_backlog(struct log_manager *manager, struct manager_dir *watch
     disk_backlog_set_late_removals(backlog, trash_is_late(manager->env.trash, watched->dir));
     /* A large deletion or a stall on another disk can occupy all shared jobs. */
     if (manager->dir_count > 1 && backlog->unfreed_bytes > 0 && !log_dir_is_stalled(watched->dir))
-        add_removal_job(manager, watched);
+        log_manager_add_removal_job(manager, watched);
     if (log_dir_pause_us(watched->dir, DISK_PRODUCER, DISK_STEP_BYTES) == 0 ||
         now_ms(manager) < watched->next_saturation_report_ms)
         return;
@@ -260,12 +265,15 @@ static void run_limit_check(struct worker_job *job)
 {
     struct log_manager *manager = CONTAINER_OF(job, struct log_manager, limit_check);
 
-    log_manager_check_limit(manager);
+    if (manager->has_limit)
+        log_manager_check_limit(manager);
     for (unsigned i = 0; i < manager->dir_count && !manager->stopping; i++) {
-        if (manager->is_limit_urgent && !log_dir_is_stalled(manager->dirs[i].dir)) {
-            add_removal_job(manager, &manager->dirs[i]);
+        if (log_dir_is_stalled(manager->dirs[i].dir))
+            continue;
+        if (log_manager_limit_is_urgent(manager))
+            log_manager_add_removal_job(manager, &manager->dirs[i]);
+        if (log_manager_limit_is_urgent(manager) || !manager->has_limit)
             log_dir_refresh_room(manager->dirs[i].dir);
-        }
     }
 }
 
@@ -277,7 +285,7 @@ static void run_periodic(struct worker_job *job)
     switch (work->kind) {
     case PERIODIC_TICK:
         manager->tick_count++;
-        add_removal_job(manager, NULL);
+        log_manager_add_removal_job(manager, NULL);
         for (unsigned i = 0; i < manager->dir_count; i++) {
             watch_backlog(manager, &manager->dirs[i]);
             journal_tick(log_dir_journal(manager->dirs[i].dir));

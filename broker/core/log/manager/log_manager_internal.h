@@ -106,6 +106,7 @@ struct limit_pass {
     struct log_manager *manager;
     unsigned dir;
     int64_t file_bytes;              /* as in the last plan; mutex */
+    int64_t neighbor_kept_bytes;     /* likewise */
     int64_t report_from_ms;          /* monotonic; 0 while the limit can be met; mutex */
     char obstacle[LIMIT_TEXT_BYTES]; /* empty until that time; mutex */
     bool has_read_history;           /* the next two fields have been read from their file */
@@ -350,12 +351,22 @@ enum pst_status log_manager_forget_topic_in(struct log_manager *manager, unsigne
 
 /* ---- limit_watch.c and limit_pass.c ---- */
 
+/* Has a syncer remove the deleted files of this directory that are due, or with NULL those of all. Takes the
+ * mutex. */
+void log_manager_add_removal_job(struct log_manager *manager, struct manager_dir *owner);
 /* Measures the directories, and starts the passes that are due. Never waits for the disk. */
 void log_manager_check_limit(struct log_manager *manager);
-/* Returns how much of the other directories on the same disk counts toward this limit. Takes the mutex. */
-int64_t log_manager_neighbor_bytes(struct log_manager *manager, unsigned dir, int64_t limit_bytes);
+/* How much of the other directories on the same disk counts toward a limit. */
+struct neighbor_bytes {
+    int64_t counted;
+    int64_t kept;   /* the part that they cannot give up */
+    bool is_shared; /* otherwise none of their bytes count, whatever they must keep */
+};
+/* kept_bytes is all that those directories must keep. Takes the mutex. */
+struct neighbor_bytes log_manager_neighbor_bytes(struct log_manager *manager, unsigned dir,
+                                                 int64_t limit_bytes, int64_t kept_bytes);
 /* Returns how far the directory may exceed this limit while it waits for a cleanup that loses no record.
- * Takes the mutex. */
+ * Takes the mutex, and blocks. */
 int64_t log_manager_tolerated_bytes(struct log_manager *manager, unsigned dir, int64_t limit_bytes);
 /* No pass may be running in this directory. The caller holds the mutex. */
 void log_manager_start_limit_pass(struct log_manager *manager, unsigned dir);

@@ -165,7 +165,7 @@ static void the_oldest_segments_go_and_no_more(void **state)
         append_aged(newer, 0, 1000);
     pass_seconds(5);
     EXPECT_STARTS(4, 1);
-    assert_int_equal(limit_state()->used_bytes, 6 * segment_bytes + side_bytes(newer));
+    assert_int_equal(limit_state()->used_bytes, 6 * segment_bytes + side_bytes(older) + side_bytes(newer));
     assert_int_equal(limit_state()->history_from_ms, FIXTURE_NOW_MS - 9 * HOUR_MS);
     assert_int_equal(log_dir_deleted_bytes(log_dir_of(older), LOG_DELETED_BY_DISK_LIMIT), 5 * segment_bytes);
     snprintf(pattern, sizeof pattern, "%s/*/*.deleted", fixture.root);

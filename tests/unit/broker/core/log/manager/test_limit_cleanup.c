@@ -438,17 +438,64 @@ static void directories_keep_limits_that_leave_room_on_their_disk(void **state)
     assert_int_equal(lost_orders() + log_offsets(other).start, 0);
 }
 
+static void a_directory_makes_room_for_what_another_must_keep(void **state)
+{
+    struct limit_plan preview = {
+        .manager = manager, .limit_bytes = 805 * RECORD_BYTES / 10, .is_preview = true};
+
+    (void)state;
+    config.retention_ms = -1;
+    append_records(open_log("contracts"), 60);
+    append_records(orders, 25);
+    assert_int_equal(limit_plan_make(&preview), PST_OK);
+    assert_int_equal(preview.choices[0].end_offset, 15);
+    limit_plan_free(&preview);
+    limit_to(80);
+    assert_int_equal(lost_orders(), 15);
+}
+
+static void a_directory_does_not_pay_for_another_on_a_disk_with_room(void **state)
+{
+    (void)state;
+    config.retention_ms = -1;
+    append_records(open_log("contracts"), 15);
+    limit_to(10);
+    assert_int_equal(lost_orders(), 0);
+}
+
+static void old_values_in_another_directory_go_first(void **state)
+{
+    (void)state;
+    append_records(open_table(), 60);
+    append_records(orders, 25);
+    limit_to(80);
+    assert_int_equal(lost_orders(), 0);
+}
+
+static void finished_jobs_in_another_directory_go_first(void **state)
+{
+    struct log *jobs;
+
+    (void)state;
+    config.floor = LOG_FLOOR_WAITS;
+    jobs = open_log("jobs");
+    append_records(jobs, 60);
+    append_records(orders, 25);
+    log_keep_from(jobs, 1);
+    limit_to(80);
+    log_keep_from(jobs, 60);
+    pass_seconds(10);
+    assert_int_equal(log_offsets(jobs).start, 15);
+    assert_int_equal(lost_orders(), 0);
+}
+
+/* The disk frees as much as the appends take, and no limit is set. */
 static void freed_space_is_seen_before_the_next_second(void **state)
 {
     (void)state;
-    limit_to(80);
     free_bytes = 10 * RECORD_BYTES;
     log_dir_watch_space(log_dir_of(orders), RECORD_BYTES, 1);
-    for (int i = 0; i < 15; i++) {
-        append_records(orders, 1); /* which fails the test if it is refused */
-        workers_submit_unless_queued(fixture.workers, &manager->limit_check);
-        workers_drain(fixture.workers);
-    }
+    append_records(orders, 15); /* which fails the test if one is refused */
 }
 
 /* ---- what the operator learns ---- */
@@ -535,6 +582,12 @@ int main(void)
                                         stop),
         cmocka_unit_test_setup_teardown(directories_keep_limits_that_leave_room_on_their_disk, start_two_dirs,
                                         stop),
+        cmocka_unit_test_setup_teardown(a_directory_makes_room_for_what_another_must_keep, start_two_dirs,
+                                        stop),
+        cmocka_unit_test_setup_teardown(old_values_in_another_directory_go_first, start_two_dirs, stop),
+        cmocka_unit_test_setup_teardown(finished_jobs_in_another_directory_go_first, start_two_dirs, stop),
+        cmocka_unit_test_setup_teardown(a_directory_does_not_pay_for_another_on_a_disk_with_room,
+                                        start_two_dirs, stop),
         TEST(freed_space_is_seen_before_the_next_second),
         TEST(the_obstacle_names_dead_letters_beside_a_larger_topic),
         TEST(the_history_survives_a_restart),
