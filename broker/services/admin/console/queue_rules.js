@@ -2,7 +2,7 @@
 import { html, useState } from './preact.js';
 import { api, get, query, send } from './api.js';
 import { Field, FormDialog, useForm } from './parts.js';
-import { NONE, count, span } from './text.js';
+import { NONE, count, shortenUnits, span } from './text.js';
 
 /** @type {Record<string, number>} */
 const UNITS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
@@ -11,8 +11,8 @@ const KEEPING = ' must be at least 1m, or forever';
 
 /** @param {string} text */
 export function parseDuration(text) {
-  const word = text.trim().toLowerCase();
-  const [, amount, unit] = /^(\d+(?:\.\d+)?) *(ms|[dhms])$/.exec(word) ?? [];
+  const word = shortenUnits(text.toLowerCase());
+  const [, amount, unit] = /^(\d+(?:\.\d+)?)(ms|[dhms])$/.exec(word) ?? [];
   if (word === 'forever') return FOREVER;
   if (!unit) throw new Error(`"${text.trim()}" is not a duration. Write one such as 500ms, 30s, 5m, 2h or 7d.`);
   return Math.round(Number(amount) * UNITS[unit]);

@@ -2,7 +2,7 @@
 import { html, useState } from './preact.js';
 import { mayCluster, send, useDaemon, usePolled } from './api.js';
 import { Badge, Dialog, Field, Find, Heading, Loaded, OneBroker, Refused, Table, here, options, refine, useAction } from './parts.js';
-import { count, meaning, plural } from './text.js';
+import { count, meaning, plural, shortenUnits } from './text.js';
 
 const shown = (value) => (value === '' || value == null ? html`<${Badge}>empty<//>` : html`<code>${value}</code>`);
 /** Lets a long name wrap at its dots. */
@@ -56,7 +56,7 @@ export function Change({ path, setting, title = setting.name, onClose }) {
   const propose = (body, brokers) => change.run(isOfBrokers ? { ...body, all_brokers: brokers === 'cluster' } : body);
   const submit = (event) => {
     event.preventDefault();
-    if (!plan) propose({ set: { [name]: value } }, scope); // so Enter never confirms a plan
+    if (!plan) propose({ set: { [name]: unit in UNIT_HINTS ? shortenUnits(value) : value } }, scope); // so Enter never confirms a plan
   };
   const edit = (set) => (event) => {
     setPlan(null);

@@ -81,6 +81,10 @@ export function meaning(value, unit) {
   return '';
 }
 
+/** Turns an amount as span() and bytes() write it into the broker's notation: "1 day 2 hours" is 1d2h, and "10 GB" is 10GB. */
+export const shortenUnits = (text) =>
+  text.trim().replace(/(?<=\d) *(week|day|hour|minute|second)s?(?: +(?=\d)|$)/g, (_, word) => word[0]).replace(/(?<=\d) +(?=[a-z]+$)/i, '');
+
 /** Describes how long a topic keeps its records. */
 export function retention({ cleanup, retention_ms: ms, retention_bytes: size }) {
   if (cleanup == null) return NONE; // offline, or not permitted
