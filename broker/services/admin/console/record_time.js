@@ -37,10 +37,11 @@ export function timeIn(ms, zone) {
   return ms > DATE_MAX ? `${ms} ms` : new Date(ms + offsetMs(ms, zone)).toISOString().slice(0, -1).replace('T', ' ');
 }
 
-/** Converts between milliseconds and the value of a datetime-local input. */
+/** Converts between milliseconds and the value of a datetime-local input.  A year after 9999, which the form refuses, gives NaN. */
 export const toInput = (ms, zone) => timeIn(ms, zone).slice(0, 19).replace(' ', 'T');
 
 export function fromInput(text, zone) {
   const wall = Date.parse(`${text}Z`);
+  if (Number.isNaN(wall)) return NaN;
   return wall - offsetMs(wall - offsetMs(wall, zone), zone); // twice, because the offset may change in between
 }
