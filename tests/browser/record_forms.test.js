@@ -56,13 +56,16 @@ test('records are in order of time across partitions, or the page says that they
     await page.evaluate(() => (location.hash = '#/topics/times'));
     await page.getByText('These records are not all in order of time').waitFor();
     await look(page, 'out-of-order');
+    await page.route('**/topics/times/records?*', async (route) => route.fulfill({ body: (await (await route.fetch()).text()).replace('"is_in_order":true', '"is_in_order":false') }));
+    await button(page, 'Search').click();
+    await page.getByText('Load more may bring newer records than these.').waitFor();
   });
 });
 
 test('the search form keeps what was typed, and sends only what it shows', () =>
   browser.inPage('topics/first', async (page) => {
     await page.getByLabel('Start from').selectOption('time');
-    await page.getByLabel(/^Time \(/).fill('2020-01-02T03:04');
+    for (const year of [12020, 2020]) await page.getByLabel(/^Time \(/).fill(`${year}-01-02T03:04`);
     await page.getByLabel('Value contains').fill('hel');
     await page.getByLabel('Time zone').selectOption('Asia/Tokyo');
     assert.equal(await page.getByLabel('Time (Asia/Tokyo)').inputValue(), '2020-01-02T03:04');
@@ -110,12 +113,13 @@ test('a copy converts between text and bytes, and keeps a typed partition', () =
   });
 });
 
-test('an edited copy keeps the schema that a GUID names, and says what encoding changes', async () => {
+test('an edited copy keeps the header that names its schema, and says what encoding changes', async () => {
   run('topics create guids plain proto -p 1');
   const id = await register('guids-value', 'AVRO', avro());
   await register('guids-value', 'AVRO', avro({ name: 'added', type: 'int', default: 0 }));
   const { guid } = await (await fetch(`${daemon.console}registry/subjects/guids-value/versions/1`, { headers: { 'Confluent-Accept-Unknown-Properties': 'true' } })).json();
-  produce('guids', 0, { payload_base64: base64(2), headers_base64: [btoa('__value_schema_id'), base64(1, ...Buffer.from(guid.replaceAll('-', ''), 'hex'))] });
+  const header = base64(1, ...Buffer.from(guid.replaceAll('-', ''), 'hex'));
+  produce('guids', 0, { payload_base64: base64(2), headers_base64: [btoa('__value_schema_id'), header] });
   const protobuf = await register('proto-value', 'PROTOBUF', 'syntax = "proto3"; message M { int32 n = 1; }');
   produce('proto', 0, { payload_base64: base64(0, 0, 0, 0, protobuf, 0, 8, 1, 0x15, 1, 0, 0, 0) });
   await browser.inPage('topics/guids/produce?copy=0/0', async (page) => {
@@ -123,12 +127,20 @@ test('an edited copy keeps the schema that a GUID names, and says what encoding 
     assert.equal(await box(page, 'Value').inputValue(), base64(2));
     await choose(page, 'JSON');
     await box(page, 'Value').fill('{"n": 2}');
-    await page.getByText('the header __value_schema_id is left out').waitFor();
     await page.getByLabel('To topic').fill('plain');
     await look(page, 'resend-guid');
     await button(page, 'Send').click();
     await page.getByRole('heading', { name: 'Partition 0, offset 0' }).waitFor();
-    assert.equal(run('consume plain -o beginning -e -f %s{hex}'), `000000000${id}04`);
+    assert.equal(run('consume plain -o beginning -e -f %s{hex}'), '04');
+    const headersOf = (topic, offset) => JSON.parse(run(`consume ${topic} -o ${offset} -c 1 -J`)).headers_base64;
+    assert.deepEqual(headersOf('plain', 0), [btoa('__value_schema_id'), header]);
+
+    await page.getByRole('link', { name: 'Resend…' }).click();
+    await page.getByLabel('Schema: ID').fill(String(id));
+    await page.getByText('the header __value_schema_id is left out').waitFor();
+    await button(page, 'Send').click();
+    await page.getByRole('heading', { name: 'Partition 0, offset 1' }).waitFor();
+    assert.equal(run('consume plain -o 1 -e -f %s{hex}%h'), `000000000${id}04`);
 
     await page.evaluate(() => (location.hash = '#/topics/proto/produce?copy=0/0'));
     await page.getByLabel('To topic').fill('guids');
@@ -152,6 +164,18 @@ test('a large record is resent whole, and a huge one gets a command that does it
     assert.equal(run('consume large -o 3 -e -f %S'), '1100000');
   });
 });
+
+test('a setting takes an amount as the page shows it', () =>
+  browser.inPage('topics/first/settings', async (page) => {
+    for (const [name, typed, value] of [['retention.ms', ' 8 days 1 hour ', '694800000'], ['retention.bytes', '1.5 GB', '1500000000']]) {
+      await button(page, name).click();
+      await page.getByRole('dialog').getByLabel('Value').fill(typed);
+      await submit(page, 'Save');
+      assert.equal(JSON.parse(run(`configs describe -t first ${name} -J`)).value, value);
+    }
+    const durations = () => import('./console/queue_rules.js').then(({ parseDuration }) => ['7 days', '1 Minute', '500 ms'].map(parseDuration));
+    assert.deepEqual(await page.evaluate(durations), [604_800_000, 60_000, 500]);
+  }));
 
 test('Check tells an invalid schema from an incompatible one', () =>
   browser.inPage('schemas/new', async (page) => {

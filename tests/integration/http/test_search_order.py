@@ -1,5 +1,5 @@
 """A search returns records in order of time across partitions, and finds what the console's table shows."""
-import random
+import json, random
 from urllib.parse import quote
 
 from tests.harness.batches import batch
@@ -14,6 +14,7 @@ def pages(broker, topic, query, place):
     while place:
         lines = broker.get("/topics/%s/records?%s&from=%s" % (topic, query, quote(place)))
         records += [line["record"] for line in lines if "record" in line]
+        assert lines[-1]["end"]["is_in_order"]
         place, not_searched = lines[-1]["end"]["resume"], not_searched + lines[-1]["end"]["records_not_searched"]
     return records, not_searched
 
@@ -64,6 +65,21 @@ def pages_miss_nothing_if_a_partition_is_out_of_order():
     broker.stop()
 
 
+def a_search_that_ends_in_its_first_round_says_that_it_is_out_of_order():
+    broker = Broker("early", http=True).start()
+    client = broker.client()
+    assert client.create_topic("t", 2, KEEP)[0] == 0
+    assert client.produce("t", batch([b"v" * 900_000], 1000), 0)[0] == 0 and client.produce("t", batch([b"newer"], 9000), 1)[0] == 0
+    broker.cli("quotas", "set", "-u", "*", "consumer_byte_rate=1024")
+    stream = broker.send("/api/v1/topics/t/records")
+    assert "progress" in json.loads(stream.readline())  # the search waits between the partitions
+    broker.cli("topics", "delete", "t")  # ends it as its time limit would, but sooner
+    broker.cli("quotas", "set", "-u", "*", "consumer_byte_rate=100000000")
+    lines = [json.loads(line) for line in stream]
+    assert [line["record"]["partition"] for line in lines if "record" in line] == [0] and lines[-1]["end"]["is_in_order"] is False, lines[-1]
+    broker.stop()
+
+
 def json_is_found_as_the_console_shows_it():
     broker = Broker("shown", http=True).start()
     client = broker.client()
@@ -92,4 +108,5 @@ def a_missing_topic_is_told_from_a_missing_partition():
 
 
 run(the_newest_match_comes_first_however_deep_it_lies, pages_are_in_order_of_time_in_both_directions,
-    pages_miss_nothing_if_a_partition_is_out_of_order, json_is_found_as_the_console_shows_it, a_missing_topic_is_told_from_a_missing_partition)
+    pages_miss_nothing_if_a_partition_is_out_of_order, a_search_that_ends_in_its_first_round_says_that_it_is_out_of_order,
+    json_is_found_as_the_console_shows_it, a_missing_topic_is_told_from_a_missing_partition)

@@ -184,7 +184,8 @@ function Results({ topic, values, user }) {
     ${!rows.length && end?.absent_field && html`<p class="note">The records that were just tested have no field <code>${end.absent_field}</code>. Check its spelling.</p>`}
     ${unsearched > 0 && html`<p class="note">The filter could not be applied to ${plural(unsearched, 'record')}: not decoded, not JSON, too large, or too costly for the pattern.</p>`}
     ${end?.held_back_by_transactions > 0 && html`<p class="note">An open transaction holds back up to ${plural(end.held_back_by_transactions, 'record')}. <a href=${link(['topics', topic], { ...values, isolation: 'read_uncommitted' })}>Show uncommitted records</a></p>`}
-    ${isMixed && html`<p class="outcome dim">These records are not all in order of time, because each partition keeps the order of its offsets.</p>`}
+    ${end?.is_in_order === false && html`<p class="note">The search paused before it had compared all partitions. Load more may bring ${params.from.startsWith('newest') ? 'newer' : 'older'} records than these.</p>`}
+    ${isMixed && html`<p class="outcome dim">These records are not all in order of time. Each partition keeps the order of its offsets.</p>`}
     ${rows.length > 0 && html`<${RecordTable} topic=${topic} rows=${rows} opened=${opened} setOpened=${search.setOpened} values=${values} zone=${zone} />`}
     ${!runs && !problem && !rows.length && isComplete && html`<${Nothing} topic=${topic} values=${values} />`}
     ${!runs && end?.resume && html`<div class="pages"><button type="button" onClick=${() => search.run({ ...params, from: end.resume }, true)}>Load more</button>

@@ -69,6 +69,7 @@ struct search {
     bool throttled;         /* by the user's quota */
     bool deleted;           /* the topic was deleted */
     bool denied;            /* the permission or the credentials were revoked */
+    bool broke_order;       /* it has sent a match that an unread record may precede */
     uint64_t read_bytes;
     const char *reason;         /* why the search has ended; NULL while it runs */
     struct search_round *round; /* only while it searches in order of time */

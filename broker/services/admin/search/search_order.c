@@ -173,19 +173,23 @@ static int64_t lowest_unread_rank(const struct search *search)
     return rank;
 }
 
-/* Sends the matches up to `last_rank`, and takes all before a partition's first other match out of its range.
- * Returns whether it has sent all that the round has kept. */
-static bool send_round(struct search *search, int64_t last_rank)
+/* Sends the matches that no unread record can precede, or with `may_break_order` the others too. Takes all
+ * before a partition's first unsent match out of its range. Returns whether it has sent all that the round
+ * has kept. */
+static bool send_round(struct search *search, bool may_break_order)
 {
+    int64_t last_rank = lowest_unread_rank(search);
     struct search_round *round = search->round;
     bool is_all = true;
 
     for (uint32_t i = 0; i < round->count; i++) {
         struct found_record *one = &round->at[i];
 
-        if (one->rank <= last_rank && (!search->newest || one->offset >= one->source->reached)) {
+        if ((one->rank <= last_rank || may_break_order) &&
+            (!search->newest || one->offset >= one->source->reached)) {
             buf_append_str(&search->call->response_body, buf_view(&one->line));
             search->found++;
+            search->broke_order |= one->rank > last_rank;
         } else {
             postpone_match(search, one);
             is_all = false;
@@ -256,7 +260,7 @@ void search_in_order(struct search *search)
         goes_on = read_round(search, span);
         lacked_room = round->limit < search->limit - search->found;
         /* If not even one round fits into the search's limits, waiting for the order would never end. */
-        has_sent_all = send_round(search, is_first && !goes_on ? INT64_MAX : lowest_unread_rank(search));
+        has_sent_all = send_round(search, is_first && !goes_on);
         goes_on = goes_on && search_continues(search);
         span = lacked_room && has_sent_all ? narrower_span(span) : wider_span(span);
     }
