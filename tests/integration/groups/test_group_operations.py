@@ -64,7 +64,7 @@ def a_reset_that_cannot_be_written_is_no_success() -> None:
 
 
 def a_time_that_cannot_be_looked_up_skips_nothing() -> None:
-    site.fill("unreadable", 5)
+    broker.cli("produce", "-t", "unreadable", stdin="record\n" * 5)
     broker.restart()  # the records are then in their segment only
     with open(os.path.join(broker.dir, "unreadable-0", "%020d.log" % 0), "r+b") as segment:
         segment.write(b"\xff" * 64)
