@@ -50,6 +50,7 @@ RIGHT = {"GET /api/v1/settings": {"body": {"settings": {"errors.deadletterqueue.
          "PUT /api/v1/queues/made": {"body": KEEPS_DEAD_LETTERS}, "GET /api/v1/queues/made": {"body": KEEPS_DEAD_LETTERS},
          "GET /api/v1/queues": {"body": {"queues": [KEEPS_DEAD_LETTERS] * 2}},
          "GET /api/v1/topics": {"body": {"topics": [*[{}] * 6, {"name": "work.dead", "retention_ms": -1}, *[{}] * 2]}},
+         "GET /api/v1/groups": {"body": {"groups": [{}, {"group": "penstock-redrive:work.dead:work", "queue": "work", "lag_records": None}, {}, {}]}},
          "GET /api/v1/groups/jobs/delivery": {"body": {"rules": {"delivery_limit": None, "backoff_ms": "0,0,0,0,1000,10000,60000,600000"}}}}
 
 
@@ -62,7 +63,8 @@ def parse_body(text):
 
 def offered_routes(document):
     """Returns the parameters of each route."""
-    return {"%s %s" % (method.upper(), path): {each.get("name", each.get("$ref")): "a parameter" for each in operation.get("parameters", [])}
+    return {"%s %s" % (method.upper(), path): {each.get("name") or each["$ref"].split("/")[-1]: "a parameter"
+                                               for each in operation.get("parameters", [])}
             for path, methods in document["paths"].items() for method, operation in methods.items() if isinstance(operation, dict)}
 
 
