@@ -389,7 +389,7 @@ DISK_LIMIT_BUGS = {
 # Bugs that only show on a disk whose free space follows from its files.
 LIMITED_DISK_BUGS = {
     "does not add up the directories of a disk": (LIMIT_WATCH, "if (!disk->is_shared)", "if (true)"),
-    "ignores what another directory must keep": (LIMIT_PLAN, "+= measure_kept_bytes(plan, i)", "+= 0 * measure_kept_bytes(plan, i)"),
+    "ignores what another directory must keep": (LIMIT_PLAN, "+= measure_kept_in_dir(plan, i)", "+= 0 * measure_kept_in_dir(plan, i)"),
     "waits for the store without room": (LIMIT_WATCH, "log_dir_spare_bytes(own->dir)", "INT64_MAX"),
     "measures the room only once a second": ("broker/core/log/files/log_dir.c", "log_dir_room_bytes(dir) <= COUNTED_ROOM_BYTES &&", "false &&"),
 }

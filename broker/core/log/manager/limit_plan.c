@@ -235,7 +235,7 @@ static int64_t measure_journal(const struct log_dir *dir)
 
 /* Returns what another directory must keep. What waits for a cleanup or for the store counts only beyond the
  * excess that this directory tolerates. */
-static int64_t measure_kept_bytes(const struct limit_plan *plan, unsigned dir)
+static int64_t measure_kept_in_dir(const struct limit_plan *plan, unsigned dir)
 {
     struct limit_plan other = {.manager = plan->manager, .dir = dir, .is_preview = plan->is_preview};
     bool has_floors = plan->is_preview || log_dir_limit(log_manager_dir(plan->manager, dir))->is_reached;
@@ -269,7 +269,7 @@ static void count_neighbors(struct limit_plan *plan, const struct log_dir *dir)
         return;
     for (unsigned i = 0; i < manager->dir_count; i++)
         if (i != plan->dir && log_dir_shares_disk(dir, log_manager_dir(manager, i)))
-            plan->neighbor_kept_bytes += measure_kept_bytes(plan, i);
+            plan->neighbor_kept_bytes += measure_kept_in_dir(plan, i);
     bytes = log_manager_neighbor_bytes(manager, plan->dir, plan->limit_bytes, plan->neighbor_kept_bytes);
     yielded_bytes = clamp_i64(plan->spared_bytes + bytes.counted - plan->tolerated_bytes - plan->limit_bytes,
                               0, bytes.counted - bytes.kept);
