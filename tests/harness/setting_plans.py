@@ -73,7 +73,8 @@ def set_on(way: Command, broker: Broker | None, key: str, value: str | None) -> 
     assert alter((broker or way.broker).client(), BROKER, name, {key: value})[0] == 0
     for one in [broker] if broker else way.brokers:
         wait_for(lambda one=one: (value is not None) == (key in own_settings(one.client(), BROKER, "") if broker is None else
-                                                         any(s["name"] == key and s.get("set_for") == "broker" for s in one.get("/settings")["settings"])), key)
+                                                         any(s["name"] == key and s.get("set_for") == "broker"
+                                                             for s in one.get("/settings")["settings"])), key)
 
 
 def write(way: Command, topic: str, count: int, days: int = 0, partition: int = 0, size: int = 1) -> None:
