@@ -3,7 +3,7 @@
 #include "client/cli/core/cli.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/table.h"
-#include "client/cli/core/when.h"
+#include "common/os/when.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -3,8 +3,8 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/queue_warnings.h"
-#include "client/cli/core/when.h"
 #include "client/cli/ops/cli_plans.h"
+#include "common/os/when.h"
 #include "protocol/ops/records/deletion.h"
 
 #include <inttypes.h>

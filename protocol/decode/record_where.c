@@ -3,6 +3,8 @@
 #include "common/json/emit.h"
 #include "common/json/json_scan.h"
 #include "common/text/regex.h"
+#include "protocol/decode/stored_json.h"
+#include "protocol/decode/where_literal.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -11,8 +13,7 @@
 
 #define VALUE_COST_BYTES 64u /* for time_check_add */
 
-/* A comparison is the set of the outcomes that satisfy it. */
-enum { IS_LESS = 1, IS_EQUAL = 2, IS_GREATER = 4, IS_UNLIKE = 8 };
+#define IS_OTHER         (IS_LESS | IS_GREATER | IS_UNLIKE)
 
 enum where_kind {
     WHERE_OR,
@@ -23,7 +24,6 @@ enum where_kind {
     WHERE_MATCHES,
     WHERE_EXISTS
 };
-enum literal_kind { LITERAL_TEXT, LITERAL_NUMBER, LITERAL_WORD };
 
 static const struct {
     const char *text;
@@ -32,7 +32,7 @@ static const struct {
 } where_operators[] = {
     {"==", WHERE_COMPARE, IS_EQUAL},
     {"=", WHERE_COMPARE, IS_EQUAL},
-    {"!=", WHERE_COMPARE, IS_LESS | IS_GREATER | IS_UNLIKE},
+    {"!=", WHERE_COMPARE, IS_OTHER},
     {"<=", WHERE_COMPARE, IS_LESS | IS_EQUAL},
     {">=", WHERE_COMPARE, IS_GREATER | IS_EQUAL},
     {"<", WHERE_COMPARE, IS_LESS},
@@ -46,22 +46,25 @@ struct where_term {
     enum where_kind kind;
     struct where_term *left, *right;
     struct record_field field;
-    unsigned outcomes;
-    enum literal_kind literal_kind;
-    struct str literal;
+    struct where_literal *literals;
+    unsigned literal_count;
+    bool needs_all; /* one value of the field must satisfy all literals, and not just one */
     struct regex *regex;
-    bool was_absent, was_present; /* the field, in some record */
+    bool was_absent, was_present;    /* the field, in some record */
+    bool was_unlike, was_comparable; /* its value */
 };
 
 struct record_where {
     struct where_term *root;
-    unsigned term_count;
+    unsigned term_count, literal_count;
+    bool is_stored; /* it keeps the meaning that its author saw: text is compared as its bytes are */
     struct str outermost[2][WHERE_TERMS_MAX + 1];
     struct decode_focus focus[2];
     struct buf scratch;
     struct time_check *check;                 /* of the running test */
     struct where_term terms[WHERE_TERMS_MAX]; /* large, so only those in use are initialized */
-    char text[];                              /* quoted literals are unescaped in place */
+    struct where_literal literals[WHERE_LITERALS_MAX];
+    char text[]; /* quoted literals are unescaped in place */
 };
 
 /* ---- parsing: the functions return NULL or false after setting the reason ---- */
@@ -116,7 +119,7 @@ static struct where_term *new_where_term(struct where_parser *parser, enum where
 }
 
 /* A quote inside the text is doubled, as in SQL. Backslashes stay, because patterns need them. */
-static struct where_term *parse_quoted_literal(struct where_parser *parser, struct where_term *term)
+static struct where_literal *parse_quoted_literal(struct where_parser *parser, struct where_literal *literal)
 {
     char *at = parser->where->text + (parser->rest.at - parser->where->text);
     size_t end = 1, length = 0;
@@ -132,42 +135,116 @@ static struct where_term *parse_quoted_literal(struct where_parser *parser, stru
             i++;
         at[++length] = at[i];
     }
-    term->literal = str_of_bytes(at + 1, length);
+    literal->text = str_of_bytes(at + 1, length);
     advance_where(parser, end + 1);
-    return term;
+    return literal;
 }
 
-static struct where_term *parse_where_literal(struct where_parser *parser, struct where_term *term)
+static struct where_literal *parse_bare_literal(struct where_parser *parser, struct where_literal *literal)
 {
-    struct str word = str_of_bytes(parser->rest.at, strcspn(parser->rest.at, " \t\r\n)&|"));
-    bool is_ordering =
-        term->kind == WHERE_COMPARE && term->outcomes != IS_EQUAL && !(term->outcomes & IS_UNLIKE);
+    struct str word = str_of_bytes(parser->rest.at, strcspn(parser->rest.at, " \t\r\n)&|,"));
+    bool is_ordering = literal->outcomes != IS_OTHER && (literal->outcomes & (IS_LESS | IS_GREATER)) != 0;
     int order;
 
-    if (word.at[0] == '"' || word.at[0] == '\'') {
-        struct str rest = parser->rest;
-
-        if (parse_quoted_literal(parser, term) == NULL)
-            return NULL;
-        if (term->kind != WHERE_COMPARE || term->field.source < FIELD_OF_PARTITION ||
-            json_numbers_compare(term->literal, term->literal, &order))
-            return term;
-        parser->rest = rest;
-        return refuse_where(parser, term->field.source == FIELD_OF_TIMESTAMP
-                                        ? "expected a number, the milliseconds since 1970"
-                                        : "expected a number");
-    }
     if (json_numbers_compare(word, word, &order))
-        term->literal_kind = LITERAL_NUMBER;
+        literal->kind = LITERAL_NUMBER;
     else if (!is_ordering &&
              (str_equal_text(word, "true") || str_equal_text(word, "false") || str_equal_text(word, "null")))
-        term->literal_kind = LITERAL_WORD;
+        literal->kind = LITERAL_WORD;
     else
         return refuse_where(parser, is_ordering ? "expected a number, or text in quotes"
                                                 : "expected a number, text in quotes, true, false or null");
-    term->literal = word;
+    literal->text = word;
     advance_where(parser, word.length);
-    return term;
+    return literal;
+}
+
+/* Adds a literal to the term, which is the last one that has any. */
+static struct where_term *parse_where_literal(struct where_parser *parser, struct where_term *term,
+                                              unsigned outcomes)
+{
+    struct record_where *where = parser->where;
+    struct where_literal *literal = where->literals + where->literal_count;
+    bool is_quoted = parser->rest.at[0] == '"' || parser->rest.at[0] == '\'';
+    struct str start = parser->rest;
+    const char *flaw;
+
+    if (where->literal_count == WHERE_LITERALS_MAX)
+        return refuse_where(parser, "the filter has too many values");
+    *literal = (struct where_literal){.kind = LITERAL_TEXT, .outcomes = outcomes};
+    if ((is_quoted ? parse_quoted_literal : parse_bare_literal)(parser, literal) == NULL)
+        return NULL;
+    where->literal_count++;
+    term->literals = literal - term->literal_count++;
+    if (term->kind != WHERE_COMPARE || where->is_stored)
+        return term;
+    where_literal_read_time(literal);
+    flaw = where_literal_flaw(literal, term->field.source);
+    if (flaw == NULL)
+        return term;
+    parser->rest = start;
+    return refuse_where(parser, flaw);
+}
+
+static struct where_term *parse_in_list(struct where_parser *parser, struct where_term *term, bool is_negated)
+{
+    if (!accept_where(parser, "("))
+        return refuse_where(parser, "expected a list, such as ('a', 'b')");
+    term->needs_all = is_negated;
+    do {
+        if (parse_where_literal(parser, term, is_negated ? IS_OTHER : IS_EQUAL) == NULL)
+            return NULL;
+    } while (accept_where(parser, ","));
+    return accept_where(parser, ")") ? term : refuse_where(parser, "expected a comma or )");
+}
+
+static bool is_empty_range(const struct where_term *term)
+{
+    const struct where_literal *low = &term->literals[0], *high = &term->literals[1];
+    struct where_literal plain = {.kind = high->kind, .text = high->text};
+    int order;
+
+    if (low->is_time && high->is_time)
+        return low->time.seconds > high->time.seconds;
+    /* '9' and '10' are in order for a field that is a number, and '10' and '9' for one that is text. */
+    if (json_numbers_compare(low->text, high->text, &order) && order <= 0)
+        return false;
+    return where_literal_compare(&plain, FIELD_OF_VALUE, low->text, low->kind == LITERAL_TEXT ? '"' : '-') ==
+           IS_GREATER;
+}
+
+static struct where_term *parse_between(struct where_parser *parser, struct where_term *term, bool is_negated)
+{
+    struct str start = parser->rest;
+
+    term->needs_all = !is_negated;
+    if (parse_where_literal(parser, term, is_negated ? IS_LESS : IS_GREATER | IS_EQUAL) == NULL)
+        return NULL;
+    if (!accept_where(parser, "and"))
+        return refuse_where(parser, "expected and, as in between 1 and 5");
+    if (parse_where_literal(parser, term, is_negated ? IS_GREATER : IS_LESS | IS_EQUAL) == NULL)
+        return NULL;
+    if (!is_empty_range(term))
+        return term;
+    parser->rest = start;
+    return refuse_where(parser, "no value lies between these; write the lower one first");
+}
+
+/* As in SQL, a field that is missing is null too. */
+static struct where_term *parse_is_null(struct where_parser *parser, struct where_term *term)
+{
+    bool is_negated = accept_where(parser, "not");
+    struct where_term *opposite;
+
+    if (!accept_where(parser, "null"))
+        return refuse_where(parser, "expected is null or is not null");
+    term->kind = WHERE_EXISTS;
+    if (is_negated)
+        return term;
+    opposite = new_where_term(parser, WHERE_NOT);
+    if (opposite != NULL)
+        opposite->left = term;
+    return opposite;
 }
 
 static const char *take_where_field(struct where_parser *parser, struct record_field *ret)
@@ -187,23 +264,35 @@ static struct where_term *parse_comparison(struct where_parser *parser)
     const char *problem = term == NULL ? NULL : take_where_field(parser, &term->field);
     char fault[REGEX_ERROR_BYTES] = "out of memory";
     size_t i = 0, count = sizeof where_operators / sizeof where_operators[0];
+    bool is_negated;
 
     if (term == NULL || problem != NULL)
         return term == NULL ? NULL : refuse_where(parser, problem);
     advance_where(parser, 0);
+    if (accept_where(parser, "is"))
+        return parse_is_null(parser, term);
+    is_negated = accept_where(parser, "not");
+    if (accept_where(parser, "in"))
+        return parse_in_list(parser, term, is_negated);
+    if (accept_where(parser, "between"))
+        return parse_between(parser, term, is_negated);
+    if (is_negated)
+        return refuse_where(parser,
+                            "expected in or between; for other comparisons, put not before the field");
     while (i < count && !accept_where(parser, where_operators[i].text))
         i++;
     if (i == count)
-        return refuse_where(parser, "expected =, !=, <, <=, >, >=, contains, matches or exists");
+        return refuse_where(
+            parser, "expected =, !=, <, <=, >, >=, in, between, is null, contains, matches or exists");
     if (where_operators[i].kind == WHERE_MATCHES && parser->takes_only_properties)
         return refuse_where(parser,
                             "a pattern is too expensive to run on every record; use contains, or for a "
                             "prefix key >= 'a' and key < 'b'");
     term->kind = where_operators[i].kind;
-    term->outcomes = where_operators[i].outcomes;
-    if (term->kind != WHERE_EXISTS && parse_where_literal(parser, term) == NULL)
+    if (term->kind != WHERE_EXISTS && parse_where_literal(parser, term, where_operators[i].outcomes) == NULL)
         return NULL;
-    if (term->kind != WHERE_MATCHES || regex_new_search(term->literal, &term->regex, fault) == PST_OK)
+    if (term->kind != WHERE_MATCHES ||
+        regex_new_search(term->literals[0].text, &term->regex, fault) == PST_OK)
         return term;
     snprintf(parser->reason, FILTER_REASON_BYTES, "where: the pattern is invalid: %s", fault);
     return NULL;
@@ -267,6 +356,7 @@ static enum pst_status parse_where(struct where_parser parser, struct record_whe
     if (where == NULL)
         return PST_NOMEM;
     memset(where, 0, offsetof(struct record_where, terms));
+    where->is_stored = parser.takes_only_properties;
     where->text[text.length] = '\0';
     buf_init(&where->scratch, DECODE_BYTES_MAX);
     parser.rest = str_of_bytes(memcpy(where->text, text.at, text.length), text.length);
@@ -336,53 +426,58 @@ void record_where_set_account(struct record_where *where, struct buf_account *ac
 /* ---- testing ---- */
 
 struct where_test {
+    struct record_where *where;
     struct where_term *term;
-    struct buf *scratch;
-    struct time_check *check;
     bool is_undecided;
 };
 
-/* `kind` is that of a JSON value, or 0 for plain bytes. Text that is a number equals that number, because
- * keys and headers have no types. */
-static unsigned outcome_of_comparison(const struct where_term *term, struct str text, char kind)
+static bool satisfies_literals(struct where_term *term, struct str value, char kind)
 {
-    bool is_text = kind == 0 || kind == '"', is_number = kind == '-' || isdigit((unsigned char)kind);
-    int order;
+    for (const struct where_literal *at = term->literals; at < term->literals + term->literal_count; at++) {
+        unsigned outcome = where_literal_compare(at, term->field.source, value, kind);
+        bool is_unlike = outcome == IS_UNLIKE && at->kind != LITERAL_WORD;
 
-    if (term->literal_kind == LITERAL_WORD)
-        return str_equal(text, term->literal) && (!is_text || (kind == 0 && text.at[0] != 'n')) ? IS_EQUAL
-                                                                                                : IS_UNLIKE;
-    if (term->literal_kind == LITERAL_TEXT && is_text)
-        order = str_compare(text, term->literal);
-    else if (!(is_text || is_number) || !json_numbers_compare(text, term->literal, &order))
-        return IS_UNLIKE;
-    return order < 0 ? IS_LESS : order > 0 ? IS_GREATER : IS_EQUAL;
+        term->was_unlike |= is_unlike && kind != 'n';
+        term->was_comparable |= !is_unlike;
+        if (((outcome & at->outcomes) != 0) != term->needs_all)
+            return !term->needs_all;
+    }
+    return term->needs_all;
+}
+
+static enum pst_status find_term_text(const struct where_test *test, struct str value)
+{
+    struct str wanted = test->term->literals[0].text;
+
+    if (str_is_null(value))
+        return PST_FULL;
+    if (test->term->kind == WHERE_MATCHES)
+        return regex_search(test->term->regex, value, test->where->check);
+    return memmem(value.at, value.length, wanted.at, wanted.length) != NULL ? PST_OK : PST_NOT_FOUND;
 }
 
 static bool satisfies_term(void *arg, struct str value, bool is_json)
 {
     struct where_test *test = arg;
-    const struct where_term *term = test->term;
+    struct record_where *where = test->where;
+    struct where_term *term = test->term;
     char kind = is_json ? json_kind(value) : '\0';
     enum pst_status status;
 
-    test->term->was_present = true;
+    term->was_present = true;
     if (term->kind == WHERE_EXISTS || (kind == 'n' && term->kind != WHERE_COMPARE))
         return kind != 'n';
-    if (!time_check_add(test->check, VALUE_COST_BYTES + value.length)) {
+    if (!time_check_add(where->check, (VALUE_COST_BYTES + value.length) * term->literal_count)) {
         test->is_undecided = true;
         return true;
     }
     if (kind == '"')
-        value = json_unquote_into(value, test->scratch);
-    if (str_is_null(value))
-        status = PST_FULL;
-    else if (term->kind == WHERE_COMPARE)
-        return (outcome_of_comparison(term, value, kind) & term->outcomes) != 0;
-    else if (term->kind == WHERE_CONTAINS)
-        return memmem(value.at, value.length, term->literal.at, term->literal.length) != NULL;
-    else
-        status = regex_search(term->regex, value, test->check);
+        value = json_unquote_into(value, &where->scratch);
+    if (term->kind == WHERE_COMPARE && !str_is_null(value))
+        return satisfies_literals(term, value, kind);
+    status = find_term_text(test, value);
+    if (status == PST_NOT_FOUND && kind != '"' && !where->is_stored && may_have_escapes(value))
+        status = find_term_text(test, copy_without_escapes(value, &where->scratch));
     test->is_undecided = status != PST_OK && status != PST_NOT_FOUND;
     return status != PST_NOT_FOUND;
 }
@@ -393,7 +488,7 @@ static enum pst_status test_where_term(struct record_where *where, struct where_
     enum pst_status left, right, decisive = term->kind == WHERE_OR ? PST_OK : PST_NOT_FOUND;
 
     if (term->kind >= WHERE_COMPARE) {
-        struct where_test test = {.term = term, .scratch = &where->scratch, .check = where->check};
+        struct where_test test = {.where = where, .term = term};
         const struct record *record = parts->record;
         size_t bytes = term->field.source == FIELD_OF_HEADER ? record->raw_headers.length
                                                              : record->key.length + record->value.length;
@@ -419,6 +514,14 @@ struct str record_where_absent_field(const struct record_where *where)
 {
     for (unsigned i = 0; where != NULL && i < where->term_count; i++)
         if (where->terms[i].was_absent && !where->terms[i].was_present)
+            return where->terms[i].field.text;
+    return str_null();
+}
+
+struct str record_where_unlike_field(const struct record_where *where)
+{
+    for (unsigned i = 0; where != NULL && i < where->term_count; i++)
+        if (where->terms[i].was_unlike && !where->terms[i].was_comparable)
             return where->terms[i].field.text;
     return str_null();
 }

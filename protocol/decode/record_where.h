@@ -7,6 +7,7 @@
 #include "protocol/decode/record_field.h"
 
 #define WHERE_TERMS_MAX     64u /* comparisons, operators and pairs of parentheses */
+#define WHERE_LITERALS_MAX  256u
 #define FILTER_REASON_BYTES 256
 
 struct record_where;
@@ -15,7 +16,9 @@ struct record_where;
 MUST_CHECK enum pst_status record_where_parse(struct str text, struct record_where **ret,
                                               char reason[FILTER_REASON_BYTES]);
 /* The same for a thread that all users share. It refuses an empty text, patterns, and all fields but the
- * headers and the key, so that a test costs no more than the bytes that it reports to its time check. */
+ * headers and the key, so that a test costs no more than the bytes that it reports to its time check.
+ * Such a condition is stored, and so must keep its meaning: it takes neither times nor escapes for more than
+ * their bytes. */
 MUST_CHECK enum pst_status record_where_parse_properties(struct str text, struct record_where **ret,
                                                          char reason[FILTER_REASON_BYTES]);
 void record_where_free(struct record_where *where); /* accepts NULL */
@@ -31,5 +34,7 @@ bool record_where_reads_only_key(const struct record_where *where);
 bool record_where_reads_header(const struct record_where *where, struct str name);
 /* Returns the first field that was missing wherever it was looked for, or a null string. Accepts NULL. */
 struct str record_where_absent_field(const struct record_where *where);
+/* The same for a field whose values were never of the kind that they were compared with. */
+struct str record_where_unlike_field(const struct record_where *where);
 
 #endif

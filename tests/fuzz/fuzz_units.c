@@ -1,7 +1,7 @@
 /* The input is a duration, a size or a time as a user types it.  A duration survives being printed and
  * parsed again. */
-#include "client/cli/core/when.h"
 #include "common/bug.h"
+#include "common/os/when.h"
 #include "common/text/disk_limit.h"
 #include "common/text/units.h"
 #include "tests/fuzz/fuzz.h"

@@ -1,9 +1,9 @@
 #include "broker/tools/backup/bucket_contents.h"
 
 #include "broker/core/metadata/configs/extra_configs.h"
-#include "client/cli/core/when.h"
 #include "common/hashmap.h"
 #include "common/minmax.h"
+#include "common/os/when.h"
 
 bool bucket_fail(const struct bucket_contents *bucket, const struct store_error *error)
 {

@@ -6,10 +6,10 @@
 #include "broker/tools/backup/bucket_rounds.h"
 #include "broker/tools/backup/legacy_backup.h"
 #include "client/cli/core/print.h"
-#include "client/cli/core/when.h"
 #include "common/array.h"
 #include "common/hashmap.h"
 #include "common/minmax.h"
+#include "common/os/when.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -5,8 +5,8 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/table.h"
-#include "client/cli/core/when.h"
 #include "common/minmax.h"
+#include "common/os/when.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 #include "broker/tools/backup/store_flags.h"
 
-#include "client/cli/core/when.h"
+#include "common/os/when.h"
 
 static void report_store_delay(const void *context, const struct store_error *error)
 {

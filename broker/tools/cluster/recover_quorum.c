@@ -3,7 +3,7 @@
 #include "client/cli/core/offline.h"
 #include "client/cli/core/ownership.h"
 #include "client/cli/core/print.h"
-#include "client/cli/core/when.h"
+#include "common/os/when.h"
 
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/partition_metadata.h"

@@ -7,7 +7,7 @@
 #include "client/cli/cluster/layout.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
-#include "client/cli/core/when.h"
+#include "common/os/when.h"
 #include "protocol/error_codes.h"
 
 #include <inttypes.h>

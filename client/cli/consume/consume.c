@@ -176,7 +176,8 @@ static const struct cli_flag flags[] = {
     {0, "where", "EXPRESSION", CLI_TEXT(struct consume, where), NULL,
      "only the records that match, such as \"total > 100 and customer.city = 'Oslo'\". Fields are those of a "
      "JSON or decoded value, key, header.NAME, partition, offset and timestamp. Comparisons are = != < <= > "
-     ">= contains matches exists, joined by and, or, not. -c counts the matches. With -G, the other records "
+     ">= in, between, is null, contains, matches or exists, joined by and, or, not. -c counts the matches. "
+     "With -G, the other records "
      "are committed as read, and run no command"},
     {'c', "count", "N", CLI_NUMBER(struct consume, count, 1, INT64_MAX), NULL, "exit after N records"},
     {'e', "exit", NULL, CLI_SWITCH(struct consume, exit_at_end), NULL,

@@ -1,9 +1,9 @@
 /* penstock consume: chooses the start and stop offsets of a consumer without a group. */
 #include "client/admin/admin_offsets.h"
 #include "client/cli/consume/consume.h"
-#include "client/cli/core/when.h"
 #include "common/minmax.h"
 #include "common/os/clock.h"
+#include "common/os/when.h"
 #include "common/str.h"
 
 #include <stdlib.h>

@@ -136,18 +136,23 @@ void consume_where_show_progress(struct consume *consume)
 bool consume_where_close(struct consume *consume)
 {
     struct consume_filter *filter = consume->filter;
-    struct str absent;
+    struct str absent, unlike;
     bool is_complete;
 
     if (filter == NULL)
         return true;
     absent = record_where_absent_field(filter->where);
+    unlike = record_where_unlike_field(filter->where);
     is_complete = filter->untested == 0;
     if (filter->untested > UNTESTED_SHOWN)
         cli_error(&consume->cli, "--where could not test %llu records, and has left them out",
                   (unsigned long long)filter->untested);
     if (!str_is_null(absent) && consume->printed == 0 && !consume->cli.quiet)
         cli_error(&consume->cli, "no record that was tested has the field %.*s", STR_FORMAT(absent));
+    else if (!str_is_null(unlike) && consume->printed == 0 && !consume->cli.quiet)
+        cli_error(&consume->cli,
+                  "%.*s could not be compared in any record, because its values are of another kind",
+                  STR_FORMAT(unlike));
     else if (filter->tested > 0 && is_complete && consume->printed == 0 && !consume->has_failed)
         cli_hint(&consume->cli, "no record matches");
     decoder_free(&filter->decoder);

@@ -1,9 +1,9 @@
 #include "client/cli/core/table.h"
 
 #include "client/cli/core/print.h"
-#include "client/cli/core/when.h"
 #include "common/bug.h"
 #include "common/minmax.h"
+#include "common/os/when.h"
 
 #include <inttypes.h>
 #include <locale.h>

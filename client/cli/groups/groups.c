@@ -3,7 +3,7 @@
 #include "client/cli/core/print.h"
 #include "client/cli/core/queue_warnings.h"
 #include "client/cli/core/table.h"
-#include "client/cli/core/when.h"
+#include "common/os/when.h"
 #include "protocol/ops/groups/changes.h"
 #include "protocol/ops/groups/lag.h"
 

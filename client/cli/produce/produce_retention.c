@@ -1,9 +1,9 @@
 #include "client/cli/produce/produce_retention.h"
 
 #include "client/cli/core/topic_settings.h"
-#include "client/cli/core/when.h"
 #include "common/hashmap.h"
 #include "common/os/clock.h"
+#include "common/os/when.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>

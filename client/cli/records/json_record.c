@@ -1,8 +1,8 @@
 #include "client/cli/records/json_record.h"
 
-#include "client/cli/core/when.h"
 #include "common/array.h"
 #include "common/json/json_reader.h"
+#include "common/os/when.h"
 #include "common/utf8.h"
 
 #include <ctype.h>

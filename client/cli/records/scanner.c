@@ -1,11 +1,11 @@
 #include "client/cli/records/scanner.h"
 
 #include "client/cli/core/lines.h"
-#include "client/cli/core/when.h"
 #include "common/array.h"
 #include "common/base64.h"
 #include "common/bytes.h"
 #include "common/hex.h"
+#include "common/os/when.h"
 #include "common/utf8.h"
 
 #include <stdlib.h>

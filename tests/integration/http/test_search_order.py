@@ -88,9 +88,9 @@ def json_is_found_as_the_console_shows_it():
     assert client.produce("t", batch(values))[0] == 0
     for text, offsets in (('"id": 31337', [0, 1]), ('37, "to": "Zürich"', [0]), ('7, "to": "Oslo"}', [1]), (", b: c", []), ("id: 3", [])):
         assert [one["offset"] for one in pages(broker, "t", "value=" + quote(text), "oldest")[0]] == offsets, text
-    for where in ("timestamp > '2027-01-04T13:00:00Z'", "offset = 'first'"):
+    for where in ("timestamp > 'Monday'", "offset = 'first'"):
         status, problem = broker.ask("GET", "/topics/t/records?where=" + quote(where))
-        assert status == 400 and "expected a number" in problem["detail"], problem
+        assert status == 400 and "expected a " in problem["detail"], problem
     assert len(pages(broker, "t", "where=" + quote("offset >= '2'"), "oldest")[0]) == 2
     broker.stop()
 

@@ -67,7 +67,8 @@ export function Search({ topic, values, zone, runs, stop, again }) {
       </div>
       <small>
         A filter compares fields of the value (<code>items[*].sku</code>), <code>key</code>, <code>header.NAME</code>, <code>partition</code>, <code>offset</code>
-        ${' or '}<code>timestamp</code> (in ms) with <code>${'= != < <= > >= contains matches exists'}</code>, and joins them with <code>and or not</code>.
+        ${' or '}<code>timestamp</code> with <code>${'= != < <= > >= in between is null contains matches exists'}</code>, and joins them with <code>and or not</code>.
+        A time stands in quotes, as in <code>${"timestamp > '2024-05-01T13:00+02:00'"}</code>, and is in UTC unless it has a zone.
         Searches are case-sensitive. To ignore case, begin a regular expression with (?i).
       </small>
     </details>

@@ -182,6 +182,7 @@ function Results({ topic, values, user }) {
     </div>
     ${end?.partitions_left_out > 0 && html`<p class="note">The search skipped all or part of ${plural(end.partitions_left_out, 'partition')}: offline, damaged, or in a failing object store.</p>`}
     ${!rows.length && end?.absent_field && html`<p class="note">The records that were just tested have no field <code>${end.absent_field}</code>. Check its spelling.</p>`}
+    ${!rows.length && end?.unlike_field && html`<p class="note">The field <code>${end.unlike_field}</code> could not be compared in any record, because its values are of another kind.</p>`}
     ${unsearched > 0 && html`<p class="note">The filter could not be applied to ${plural(unsearched, 'record')}: not decoded, not JSON, too large, or too costly for the pattern.</p>`}
     ${end?.held_back_by_transactions > 0 && html`<p class="note">An open transaction holds back up to ${plural(end.held_back_by_transactions, 'record')}. <a href=${link(['topics', topic], { ...values, isolation: 'read_uncommitted' })}>Show uncommitted records</a></p>`}
     ${end?.is_in_order === false && html`<p class="note">The search paused before it had compared all partitions. Load more may bring ${params.from.startsWith('newest') ? 'newer' : 'older'} records than these.</p>`}

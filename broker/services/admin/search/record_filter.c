@@ -1,6 +1,7 @@
 #include "broker/services/admin/search/record_filter.h"
 
 #include "common/json/json_scan.h"
+#include "protocol/decode/stored_json.h"
 
 #include <stdio.h>
 
@@ -113,70 +114,15 @@ static enum pst_status find_in_bytes(struct record_filter *filter, struct str by
     return contains_bytes(bytes, wanted) ? PST_OK : PST_NOT_FOUND;
 }
 
-/* Strips a schema registry's prefix (0 and an id, or 1 and a GUID) and a byte order mark. */
-static struct str json_document_of(struct str bytes)
-{
-    size_t skipped = 0;
-
-    if (bytes.length > 5 && bytes.at[0] == 0)
-        skipped = 5;
-    else if (bytes.length > 17 && bytes.at[0] == 1)
-        skipped = 17;
-    return json_without_mark(str_of_bytes(bytes.at + skipped, bytes.length - skipped));
-}
-
-/* Returns a copy that the JSON reader may overwrite, or NULL if it is too large or memory runs out. */
-static char *copy_for_reader(struct record_filter *filter, struct str document)
-{
-    buf_reset_to(&filter->scratch, SCRATCH_BYTES_KEPT);
-    buf_append_str(&filter->scratch, document);
-    buf_put_u8(&filter->scratch, 0);
-    return filter->scratch.status == PST_OK ? (char *)filter->scratch.at : NULL;
-}
-
-/* Decodes all strings in place and keeps their quotes.  An invalid string ends the result. */
-static struct str decode_json_strings(char *document, size_t length)
-{
-    const char *at = document, *end = document + length;
-    char *to = document;
-
-    while (at < end) {
-        char *start = to;
-
-        *to++ = *at++;
-        if (*start != '"')
-            continue;
-        at = json_unescape(at, end, false, &to);
-        if (at == NULL)
-            return str_of_bytes(document, (size_t)(start - document));
-        *to++ = '"';
-    }
-    return str_of_bytes(document, (size_t)(to - document));
-}
-
-/* Binary data often has a backslash, but an escape also needs a quote before it. */
-static bool may_have_escapes(struct str bytes)
-{
-    const char *quote;
-
-    if (bytes.length == 0 || memchr(bytes.at, '\\', bytes.length) == NULL)
-        return false;
-    quote = memchr(bytes.at, '"', bytes.length);
-    return quote != NULL && memchr(quote, '\\', bytes.length - (size_t)(quote - bytes.at)) != NULL;
-}
-
 static enum pst_status find_in_part(struct record_filter *filter, struct str bytes, struct str wanted,
                                     struct regex *regex)
 {
     enum pst_status status = find_in_bytes(filter, bytes, wanted, regex);
-    char *copy;
 
     if (status != PST_NOT_FOUND || !may_have_escapes(bytes))
         return status;
-    bytes = json_document_of(bytes);
-    copy = copy_for_reader(filter, bytes);
-    return copy == NULL ? PST_FULL
-                        : find_in_bytes(filter, decode_json_strings(copy, bytes.length), wanted, regex);
+    bytes = copy_without_escapes(bytes, &filter->scratch);
+    return str_is_null(bytes) ? PST_FULL : find_in_bytes(filter, bytes, wanted, regex);
 }
 
 /* Whether the text may come from JSON with the spaces that the console shows. */

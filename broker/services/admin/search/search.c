@@ -169,6 +169,7 @@ static void put_end(const struct search *search)
     json_put_number(to, "partitions_left_out", search->left_out);
     json_put_number(to, "records_not_searched", search->filter.undecided);
     json_put_text(to, "absent_field", record_where_absent_field(search->filter.where));
+    json_put_text(to, "unlike_field", record_where_unlike_field(search->filter.where));
     json_put_number(to, "held_back_by_transactions", search->held_back);
     json_put_bool(to, "is_in_order", !search->broke_order);
     buf_append_text(to, "}}\n");

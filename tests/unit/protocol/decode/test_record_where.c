@@ -10,6 +10,9 @@
     "\"007\","                                                                                               \
     "\"a b\":1,\"offset\":1,\"notes\":2,\"at\":\"2024-05-01T13:00:00Z\",\"items\":[{\"n\":1},{\"n\":5}]}"
 
+#define EXPECTED_TIME                                                                                        \
+    "expected a time in quotes, such as '2024-05-01T13:00+02:00' or '-1h', or milliseconds since 1970"
+
 static enum pst_status test_value(const char *text, const char *value)
 {
     const struct record record = {.offset = 7,
@@ -80,6 +83,100 @@ static void comparisons_are_exact(void **state)
     expect_all((const char *[]){"value = null", "not a exists", NULL}, NULL, PST_OK);
 }
 
+static void lists_ranges_and_null_work_as_in_sql(void **state)
+{
+    (void)state;
+    expect_all((const char *[]){"zip in ('1', '007')", "offset IN(1,7)", "note in (1, null)",
+                                "zip not in (1, 'x')", "total between -10.5 and -10.5 and paid = true",
+                                "items[*].n between 4 and 6", "offset not between 8 and 9",
+                                "zip between '0' and '1'", "offset between '6' and '10'", "note is null",
+                                "missing is null", "header.n is null", "paid is not null",
+                                "not (offset in (1, 2) or paid is null)", NULL},
+               ORDER, PST_OK);
+    expect_all((const char *[]){"offset in (1, 2)", "offset not in (1, 7)", "missing not in (1)",
+                                "missing not between 1 and 2", "items[*].n between 2 and 4",
+                                "offset not between 7 and 9", "paid is null", "note is not null", NULL},
+               ORDER, PST_NOT_FOUND);
+}
+
+static void times_are_compared_as_instants(void **state)
+{
+    const char *times =
+        "{\"at\":\"2024-05-01T10:00:00.000Z\",\"local\":\"2024-05-01 12:00+0200\",\"ms\":1714557600000,"
+        "\"fine\":\"2024-05-01T10:00:00.000001Z\",\"born\":\"1960-03-04\",\"word\":\"now\",\"s\":1714557600}";
+
+    (void)state;
+    expect_all((const char *[]){"at = '2024-05-01T10:00:00Z'", "at > '2024-05-01T11:30+02:00'",
+                                "at = 1714557600000", "at < '-1h'", "local = '2024-05-01T10:00'",
+                                "ms = '2024-05-01T10:00Z'", "ms = 1714557600000", "fine > '2024-05-01T10:00'",
+                                "born < 'now'", "born between '1960-01-01' and '1961-01-01'", "word = 'now'",
+                                "at < '2025'", "timestamp = '1970-01-01T01:00:01+01:00'", "timestamp < 'now'",
+                                NULL},
+               times, PST_OK);
+    expect_all((const char *[]){"at < '2024-05-01T11:30:00+02:00'", "at != '2024-05-01 10:00'",
+                                "fine = '2024-05-01T10:00'", "s < '2024-05-01'", "timestamp > '2024-05-01'",
+                                NULL},
+               times, PST_NOT_FOUND);
+}
+
+static void a_search_finds_escaped_text(void **state)
+{
+    const char *escaped =
+        "{\"to\":{\"city\":\"K\\u00f6ln\"},\"page\":\"shop\\/cart\",\"code\":\"\\\"\\\\u00e4\"}";
+
+    (void)state;
+    expect_all((const char *[]){"value contains 'Köln'", "value matches 'K.ln'", "to contains 'ö'",
+                                "value contains 'shop/cart'", "value contains 'K\\u00f6ln'", NULL},
+               escaped, PST_OK);
+    expect_all((const char *[]){"value contains 'Kiel'", "value contains 'ä'", "code contains 'ä'", NULL},
+               escaped, PST_NOT_FOUND);
+}
+
+static enum pst_status test_stored_key(const char *text, const char *key)
+{
+    char reason[FILTER_REASON_BYTES];
+    struct record_where *where;
+    struct decoder decoder;
+    enum pst_status status;
+
+    assert_int_equal(record_where_parse_properties(str_of(text), &where, reason), PST_OK);
+    decoder_init(&decoder, NULL, "no registry");
+    status = record_where_test(where, &decoder, -1, &(struct record){.key = str_of(key)}, NULL);
+    decoder_free(&decoder);
+    record_where_free(where);
+    return status;
+}
+
+static void a_stored_condition_keeps_comparing_bytes(void **state)
+{
+    (void)state;
+    assert_int_equal(test_stored_key("key = '2024-05-01'", "2024-05-01T00:00:00Z"), PST_NOT_FOUND);
+    assert_int_equal(test_stored_key("key >= '2024-05-02'", "2024-05-02T01:00:00+02:00"), PST_OK);
+    assert_int_equal(test_stored_key("key contains 'ö'", "{\"a\":\"\\u00f6\"}"), PST_NOT_FOUND);
+    assert_int_equal(test_stored_key("key in ('eu', 'us') and header.test is null", "us"), PST_OK);
+}
+
+static void a_field_that_could_never_be_compared_is_named(void **state)
+{
+    const char *values[] = {"{\"a\":1,\"b\":true,\"at\":1714557600}", "{\"a\":2,\"at\":\"2023-01-01\"}"};
+    char reason[FILTER_REASON_BYTES];
+    struct record_where *where;
+    struct decoder decoder;
+
+    (void)state;
+    assert_int_equal(
+        record_where_parse(STR_LITERAL("a = 5 or b = false or at > '2024-01-01'"), &where, reason), PST_OK);
+    decoder_init(&decoder, NULL, "no registry");
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(
+            record_where_test(where, &decoder, 0, &(struct record){.value = str_of(values[i])}, NULL),
+            PST_NOT_FOUND);
+        assert_true(str_equal(record_where_unlike_field(where), i == 0 ? STR_LITERAL("at") : str_null()));
+    }
+    decoder_free(&decoder);
+    record_where_free(where);
+}
+
 static void and_binds_more_tightly_than_or(void **state)
 {
     (void)state;
@@ -111,7 +208,20 @@ static void mistakes_are_located(void **state)
         {"(a = 1", "where: at the end: expected and, or or )"},
         {"a = 1 b = 2", "where: at \"b = 2\": expected and, or or the end of the filter"},
         {"a = 1 and", "where: at the end: expected a field, such as value.customer.id"},
-        {"a like 'x'", "where: at \"like 'x'\": expected =, !=, <, <=, >, >=, contains, matches or exists"},
+        {"a like 'x'", "where: at \"like 'x'\": expected =, !=, <, <=, >, >=, in, between, is null, "
+                       "contains, matches or exists"},
+        {"a in 1", "where: at \"1\": expected a list, such as ('a', 'b')"},
+        {"a in ()", "where: at \")\": expected a number, text in quotes, true, false or null"},
+        {"a in (1 2)", "where: at \"2)\": expected a comma or )"},
+        {"a between 1, 2", "where: at \", 2\": expected and, as in between 1 and 5"},
+        {"a between 10 and 9",
+         "where: at \"10 and 9\": no value lies between these; write the lower one first"},
+        {"a between 'now' and '-1h'",
+         "where: at \"'now' and '-1h'\": no value lies between these; write the lower one first"},
+        {"a is 5", "where: at \"5\": expected is null or is not null"},
+        {"partition in (1, true)", "where: at \"true)\": expected a number"},
+        {"timestamp > 1714568400", "where: at \"1714568400\": " EXPECTED_TIME},
+        {"timestamp > '2024-02-30'", "where: at \"'2024-02-30'\": " EXPECTED_TIME},
     };
     char reason[FILTER_REASON_BYTES], deep[1000];
     struct record_where *where;
@@ -131,6 +241,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(comparisons_are_exact),
+        cmocka_unit_test(lists_ranges_and_null_work_as_in_sql),
+        cmocka_unit_test(times_are_compared_as_instants),
+        cmocka_unit_test(a_search_finds_escaped_text),
+        cmocka_unit_test(a_stored_condition_keeps_comparing_bytes),
+        cmocka_unit_test(a_field_that_could_never_be_compared_is_named),
         cmocka_unit_test(and_binds_more_tightly_than_or),
         cmocka_unit_test(an_impossible_comparison_counts_only_if_it_decides),
         cmocka_unit_test(mistakes_are_located),

@@ -1,4 +1,4 @@
-#include "client/cli/core/when.h"
+#include "common/os/when.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

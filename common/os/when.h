@@ -1,6 +1,6 @@
 /* Parses the times and durations that users type. */
-#ifndef PENSTOCK_CLIENT_CLI_CORE_WHEN_H
-#define PENSTOCK_CLIENT_CLI_CORE_WHEN_H
+#ifndef PENSTOCK_COMMON_OS_WHEN_H
+#define PENSTOCK_COMMON_OS_WHEN_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,4 +1,4 @@
-#include "client/cli/core/when.h"
+#include "common/os/when.h"
 
 #include "common/os/clock.h"
 #include "common/text/iso_duration.h"
