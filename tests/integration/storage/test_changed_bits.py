@@ -105,6 +105,7 @@ CASES = [
     ("metadata.copy", 0, [at(200)]),
     ("penstock-bucket", 0, [at(5), at(30)]),
     ("penstock-last-schema-id", 0, [at(0, 1)]),
+    ("penstock-limit-history", 0, [at(5)]),
     ("penstock-losses", 0, [at(5)]),
     (METADATA + "*.log", -1, [in_batch(0, 70)]),
     (METADATA + "*.checkpoint", -1, [in_batch(1, 70)]),
