@@ -352,6 +352,7 @@ test('errors show their reason, and stale numbers are marked', () =>
     await page.getByText(`alice may not DESCRIBE ${MARKUP}`).waitFor();
     await page.getByText('The data below is from').waitFor();
     await page.getByText('online').waitFor();
+    await button(page, 'Pause updates').click(); // or a poll could take the button away
     await page.unroute('**/api/v1/dirs');
     await button(page, 'Try again').click();
     await page.getByText('The data below is from').waitFor({ state: 'detached' });
