@@ -89,7 +89,8 @@ def the_api_leaves_the_schema_in_its_header() -> None:
     create(client, "headed")
     version = registry.add('syntax = "proto3"; message A {} message B { int32 n = 1; }', "PROTOBUF", "headed")
     guid = b"\1" + uuid.UUID(version["guid"]).bytes
-    for value, headers, message in (({"json": {}}, [], "needs a header"), ({"json": {}}, [guid[:9]], "needs a header"), ({"json": {}}, [b""], "needs a header"),
+    for value, headers, message in (({"json": {}}, [], "needs a header"), ({"json": {}}, [guid[:9]], "needs a header"),
+                                    ({"json": {}}, [b""], "needs a header"),
                                     ({"json": {}}, [b"\1" * 17], "schema 01010101-"), ({"json": {"x": 1}}, [guid], "match schema " + version["guid"]),
                                     ({"json": {}, "version": 1}, [guid], "only the header"), ({"text": "{}"}, [guid], "is encoded with a schema")):
         status, body = post(value, *headers)
@@ -201,5 +202,6 @@ broker = Broker("encoding", [*REGISTRY[1::2], "offsets.topic.num.partitions=1", 
 client = broker.client()
 run(the_command_encodes_three_formats, the_command_stops_at_the_first_mismatch, the_api_encodes_and_names_the_field, an_export_gives_the_same_bytes,
     a_decoded_record_can_be_corrected, a_union_of_records_names_the_event, debeziums_values_are_readable, other_frameworks_records_are_explained,
-    the_api_leaves_the_schema_in_its_header, each_context_has_its_own_ids, the_built_in_registry_encodes_too, nothing_is_produced_while_the_registry_is_down)
+    the_api_leaves_the_schema_in_its_header, each_context_has_its_own_ids, the_built_in_registry_encodes_too,
+    nothing_is_produced_while_the_registry_is_down)
 broker.stop()
