@@ -11,8 +11,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <strings.h>
 
+#define PEM_BEGIN          "-----BEGIN "
 #define VALUE_BYTES_MAX    (8u << 20)
 /* Kafka does not start unless the delay is below its connections.max.idle.ms. */
 #define LOGIN_DELAY_MS_MAX 599999
@@ -177,6 +179,16 @@ static bool is_key_of_listeners(const char *key, const struct listener_addresses
     return false;
 }
 
+/* Of several certificates that share a line, Kafka reads only one. */
+static void append_certificates(struct buf *out, const char *pem)
+{
+    for (const char *at = pem; *at != '\0'; at++) {
+        if (at > pem && at[-1] != '\n' && strncmp(at, PEM_BEGIN, strlen(PEM_BEGIN)) == 0)
+            buf_put_u8(out, '\n');
+        buf_put_u8(out, (uint8_t)*at);
+    }
+}
+
 /* Kafka tells an empty string from a missing one, and Penstock does not. */
 static void put_option_property(struct settings_writer *writer, const char *key, const struct option_row *row,
                                 union option_value value)
@@ -184,7 +196,11 @@ static void put_option_property(struct settings_writer *writer, const char *key,
     if (!is_shared_option(key) || (key == row->key && (row->flags & NO_DEFAULT) != 0 &&
                                    row->type == OPTION_TYPE_STR && value.text[0] == '\0'))
         return;
-    option_value_format(row, value, &writer->value);
+    if (strcmp(row->key, "ssl.truststore.certificates") == 0 ||
+        strcmp(row->key, "ssl.keystore.certificate.chain") == 0)
+        append_certificates(&writer->value, value.text);
+    else
+        option_value_format(row, value, &writer->value);
     put_collected_property(writer, str_of(key));
 }
 

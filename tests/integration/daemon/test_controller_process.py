@@ -391,6 +391,18 @@ def the_controller_gets_only_stores_that_it_can_read() -> None:
     kill_all()
 
 
+def each_certificate_begins_on_a_new_line() -> None:
+    """Of several certificates that share a line, Kafka reads only one."""
+    one = "-----BEGIN CERTIFICATE----- AAAA -----END CERTIFICATE-----"
+    keys = "ssl.keystore.certificate.chain", "listener.name.controller.ssl.truststore.certificates"
+    pathlib.Path(TMP, "two.pem").write_text("%s\n%s\n" % (one, one))
+    node = Node(1, reserve_ports(1), *("%s=%s%s ${dir:%s:two.pem}" % (key, one, one, TMP) for key in keys)).launch()
+    node.logs("its cause")
+    for key in keys:
+        assert "%s=%s" % (key, "\\u000a".join([one, one + " ", one, one])) in read(node.home, "controller.properties").splitlines()
+    kill_all()
+
+
 def the_controller_restarts_for_a_renewed_certificate_and_not_for_a_bad_one() -> None:
     secret = pathlib.Path(TMP, "secret")
 
@@ -481,6 +493,7 @@ try:
         a_start_waits_for_the_port_of_a_dying_controller, a_start_waits_for_the_lock_of_a_dying_controller,
         settings_reach_the_controller_in_a_private_file, the_controller_restarts_for_a_renewed_certificate_and_not_for_a_bad_one,
         a_cluster_begins_with_the_levels_that_its_controller_knows, three_controllers_give_topics_three_replicas,
-        the_controller_gets_only_stores_that_it_can_read, mistakes_get_a_message_that_says_what_to_do, the_variables_of_the_images_work_too)
+        the_controller_gets_only_stores_that_it_can_read, mistakes_get_a_message_that_says_what_to_do, the_variables_of_the_images_work_too,
+        each_certificate_begins_on_a_new_line)
 finally:
     kill_all()
