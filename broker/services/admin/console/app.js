@@ -1,8 +1,7 @@
 // The application frame: routing, keyboard shortcuts, and the broker state that all screens share.
 import { html, render, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
 import { Daemon, findOldData, logins, mayCluster, seesCluster, send, usePaused, usePolled } from './api.js';
-import { Download } from './download.js';
-import { Dialog, Refused, dropRepeats, go, here, link, useAction } from './parts.js';
+import { Dialog, Download, Refused, dropRepeats, go, here, link, useAction } from './parts.js';
 import { ago, time } from './text.js';
 
 // the first match wins; "*" matches any name

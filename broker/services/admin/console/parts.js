@@ -1,6 +1,6 @@
 // Components that the screens share.
 import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
-import { changesSent, isRegistryTopic, query, reloadPage, useDaemon, useTopic, usesOwnRegistry, withBroker } from './api.js';
+import { changesSent, isRegistryTopic, query, reloadPage, saveFile, useDaemon, useTopic, usesOwnRegistry, withBroker } from './api.js';
 import { NONE, ago, bytes, count, hexWords, plural, rate, readFramed, retention, span, time } from './text.js';
 
 /** Builds a URL such as "#/topics/a%2Fb?find=x". */
@@ -297,6 +297,19 @@ export function Confirm({ title, word, button, dismiss = 'Cancel', act, onClose,
       </div>
     </form>
   <//>`;
+}
+
+/** Downloads a file from the JSON API.  A link cannot send the session's header, so in a session the page fetches the file itself. */
+export function Download({ path, children, ...attributes }) {
+  const { has_session } = useDaemon();
+  const saving = useAction(() => saveFile(path));
+  const click = (event) => {
+    if (!has_session) return;
+    event.preventDefault();
+    saving.run();
+  };
+  return html`<a href=${`api/v1/${path}`} download onClick=${click} ...${attributes}>${saving.runs ? 'Downloading…' : children}</a>
+    ${saving.problem && html`<${Refused} problem=${saving.problem} />`}`;
 }
 
 /** Browsers offer no clipboard API over plain HTTP.  The field goes beside the button, because all outside a modal dialog is inert. */

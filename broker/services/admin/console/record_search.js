@@ -1,8 +1,7 @@
 // The form of a record search, and its dialogs for columns and export.
 import { html, useState } from './preact.js';
 import { api, query } from './api.js';
-import { Download } from './download.js';
-import { Dialog, Field, FormDialog, go, link, options, useForm } from './parts.js';
+import { Dialog, Download, Field, FormDialog, go, link, options, useForm } from './parts.js';
 import { fieldsOf, splitFields } from './record_json.js';
 import { fromInput, toInput } from './record_time.js';
 import { FORMATS, treeOf } from './record_view.js';

@@ -1,8 +1,7 @@
 // Keys, values and headers: as a line in a table, and in full.
 import { html, useRef, useState } from './preact.js';
 import { query, useDaemon, usesOwnRegistry } from './api.js';
-import { Download } from './download.js';
-import { Badge, Copy, Preview, Table, TransactionState, isHidden, link } from './parts.js';
+import { Badge, Copy, Download, Preview, Table, TransactionState, isHidden, link } from './parts.js';
 import { JsonLine, JsonTree, parseJson } from './record_json.js';
 import { offsetName, timeIn } from './record_time.js';
 import { NONE, ago, bytes, count, hexDump, toBase64 } from './text.js';
