@@ -85,7 +85,7 @@ AREAS = {
                   """unit/broker/services/admin integration/http/test_api* integration/http/test_*record* integration/http/test_*lag* */test_metrics.py
                   */test_*_health.py */test_http.py */test_http_sessions.py */test_route_* */test_search_fairness.py */test_release_http.py
                   */test_open_listeners.py fuzz/fuzz_record_filter.c"""),
-    "plans": Area("protocol/ops/records protocol/ops/settings",
+    "plans": Area("protocol/ops/deletion protocol/ops/records protocol/ops/settings",
                   "*/test_setting_plans.py */test_cli_conventions.py */test_cli_disk_limit.py */test_records_delete.py */test_gap_counts.py"),
     "apply": Area("broker/services/apply protocol/ops/apply", "*/test_apply* fuzz/fuzz_apply_file.c"),
     "backup": Area("broker/services/backup", BUCKET + "fuzz/fuzz_backup_* fuzz/fuzz_bucket_* fuzz/fuzz_deletion_*"),

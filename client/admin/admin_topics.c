@@ -36,8 +36,8 @@ static struct client_call metadata_call(struct metadata_request *request, int64_
                                 .deadline_us = deadline_us};
 }
 
-/* Returns true if the broker does not show the change yet.  `partitions` is as for await_brokers.  Errors
- * other than an unknown topic end the wait. */
+/* Returns true if the broker does not show the change yet.  `partitions` is as for await_topic_on_brokers.
+ * Errors other than an unknown topic end the wait. */
 static bool lacks_change(const struct metadata_response *response, int32_t partitions)
 {
     const struct metadata_response_topic *topic = response->topics;
@@ -64,12 +64,8 @@ static void await_broker(struct pst_client *client, const struct client_call *ca
     }
 }
 
-/* Brokers learn of a change some time after the controller has confirmed it.  Waits until every broker
- * shows the topic with at least `partitions` partitions, or no longer shows it if that is 0, so that the
- * caller's next request finds the change on any broker.  The changes of one request arrive in order, so
- * checking the last topic is enough.  Reports no errors, because the change has already been made. */
-static void await_brokers(struct pst_client *client, const char *name, int32_t partitions,
-                          int64_t deadline_us)
+void await_topic_on_brokers(struct pst_client *client, const char *name, int32_t partitions,
+                            int64_t deadline_us)
 {
     int64_t limit_us = client_now_us(client) + VISIBLE_WITHIN_US;
     const struct metadata_response *cluster;
@@ -174,7 +170,7 @@ pst_err_t pst_create_topics(struct pst_client *client, struct pst_new_topic *top
     }
     for (size_t i = count; code == PST_ERR_NONE && !validate_only && i > 0; i--) {
         if (topics[i - 1].outcome.code == PST_ERR_NONE) {
-            await_brokers(client, topics[i - 1].name, 1, call.deadline_us);
+            await_topic_on_brokers(client, topics[i - 1].name, 1, call.deadline_us);
             break;
         }
     }
@@ -254,7 +250,7 @@ pst_err_t pst_delete_topics(struct pst_client *client, struct pst_topic_removal 
     }
     for (size_t i = count; code == PST_ERR_NONE && i > 0; i--) {
         if (topics[i - 1].outcome.code == PST_ERR_NONE) {
-            await_brokers(client, topics[i - 1].name, 0, call.deadline_us);
+            await_topic_on_brokers(client, topics[i - 1].name, 0, call.deadline_us);
             break;
         }
     }
@@ -307,7 +303,7 @@ pst_err_t pst_create_partitions(struct pst_client *client, struct pst_more_parti
     reply_free(&reply);
     for (size_t i = count; !validate_only && i > 0; i--) {
         if (topics[i - 1].outcome.code == PST_ERR_NONE) {
-            await_brokers(client, topics[i - 1].topic, topics[i - 1].partitions, call.deadline_us);
+            await_topic_on_brokers(client, topics[i - 1].topic, topics[i - 1].partitions, call.deadline_us);
             break;
         }
     }

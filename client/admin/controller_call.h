@@ -13,5 +13,12 @@ int32_t controller_call_timeout_ms(const struct pst_client *client, int64_t dead
  * `misdirected` is the code with which this API says so. */
 pst_err_t controller_call_send(struct pst_client *client, const struct client_call *call,
                                enum kafka_error misdirected, struct reply *ret, struct pst_error *error);
+/* Brokers learn of a change some time after the controller has confirmed it.  Waits for at most two seconds
+ * until every broker shows the topic with at least `partitions` partitions, or no longer shows it if that is
+ * 0, so that the caller's next request finds the change on any broker.  The changes of one request arrive in
+ * order, so checking the last topic is enough.  Reports no errors, because the change has already been made.
+ */
+void await_topic_on_brokers(struct pst_client *client, const char *name, int32_t partitions,
+                            int64_t deadline_us);
 
 #endif

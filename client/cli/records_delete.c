@@ -5,7 +5,7 @@
 #include "client/cli/core/queue_warnings.h"
 #include "client/cli/ops/cli_plans.h"
 #include "common/os/when.h"
-#include "protocol/ops/records/deletion.h"
+#include "protocol/ops/deletion/deletion.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

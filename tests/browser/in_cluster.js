@@ -88,6 +88,41 @@ test('overview, errors, cluster, connections, disk and settings', () =>
     await look(page, 'settings');
   }));
 
+test('a setting is changed and reset for one broker or for all', () =>
+  asAdmin('settings?find=log.retention.bytes', async (page) => {
+    const dialog = page.getByRole('dialog');
+    const applies = async (...values) => {
+      for (const [i, address] of CONSOLES.entries()) await waitFor('settings', ({ settings }) => settings.find(({ name }) => name === 'log.retention.bytes').value === String(values[i]), address);
+    };
+    const edit = async (value, scope) => {
+      await button(page, 'log.retention.bytes').click();
+      await dialog.getByLabel('Value').fill(value);
+      await dialog.getByLabel('Applies to').selectOption(scope);
+    };
+    const reset = async (label, plan) => {
+      await button(page, 'log.retention.bytes').click();
+      await button(page, label).click();
+      await sees(dialog, plan);
+      await look(page, 'setting-reset');
+      await submit(page, 'Reset');
+    };
+    await edit('100TB', 'Only broker 3');
+    await look(page, 'setting-scope');
+    await submit(page, 'Save');
+    await applies(-1, -1, 100e12);
+    await edit('200TB', 'All brokers');
+    await button(page, 'Save').click();
+    await sees(dialog, /Brokers 1, 2: .*broker 3 keeps its own value/s);
+    await look(page, 'setting-plan');
+    await submit(page, 'Save anyway');
+    await applies(200e12, 200e12, 100e12);
+    await reset('Reset to default', 'Broker 3: ');
+    await applies(200e12, 200e12, 200e12);
+    await page.getByRole('cell', { name: 'all brokers' }).waitFor();
+    await reset('Reset on all brokers', 'Brokers 1, 2, 3: ');
+    await applies(-1, -1, -1);
+  }));
+
 test('topics: the list, and the tabs of a topic that is on other brokers', () =>
   asAdmin('topics', async (page) => {
     await sees(row(page, 'orders'), /6.*KB.*≈ 1,200.*3 days, 10 GB/s);

@@ -90,15 +90,38 @@ test("a topic's deletion names its present size and what depends on it", () => {
     penstock('topics create copy -c penstock.copy.of=source');
     penstock('consume -G billing -o beginning -c 1 source');
     await button(page, 'Delete topic…').click();
-    for (const text of [/up to 200 records, 20\d kB/i, 'the filtered topic copy stops', /groups read it.*billing/]) await says(page, text);
+    for (const text of [/about 200 records, 20\d kB/i, 'the filtered topic copy stops', /groups read it.*billing/]) await says(page, text);
     await look(page, 'topic-deletion');
     fill('source', 1000);
     await page.getByRole('dialog').getByRole('textbox').fill('source');
     await button(page, 'Delete').click();
-    for (const text of ['nothing was deleted', 'up to 1,200 records']) await says(page, text);
+    for (const text of ['nothing was deleted', 'about 1,200 records']) await says(page, text);
     await submit(page, 'Delete');
     assert.doesNotMatch(penstock('topics list -q'), /source/);
   }, { allowed: /40[49]/ });
+});
+
+test('a dialog deletes nothing of a later topic of the same name', async () => {
+  for (const [tab, title] of [['settings', 'Delete topic…'], ['partitions', 'Delete records…']]) {
+    fill('twice', 3);
+    await browser.inPage(`topics/twice/${tab}`, async (page) => {
+      await button(page, title).click();
+      if (tab === 'partitions') await page.getByLabel('Before offset').fill('2');
+      await says(page, /about 3 records|up to 2 records/);
+      await page.getByLabel('to confirm').fill('twice');
+      penstock('topics delete twice');
+      fill('twice', 5);
+      if (tab === 'settings') {
+        await button(page, 'Delete').click();
+        for (const text of ['nothing was deleted', 'about 5 records']) await says(page, text);
+      }
+      await button(page, 'Delete').click();
+      await says(page, 'deleted and created again');
+      await look(page, `later-topic-${tab}`);
+      assert.match(penstock('topics delete twice --dry-run'), /5 records/);
+    }, { allowed: /40[49]/ });
+    penstock('topics delete twice');
+  }
 });
 
 test('the Disk page sets the limit for all brokers, and says when it cannot be met', () => {

@@ -223,10 +223,29 @@ def a_topics_deletion_is_planned(way: Command) -> None:
     write(way, "source", 200)
     make_topic(way, "copy", "penstock.copy.of=source")
     assert "the filtered topic copy stops without its source" in way.delete_topic("source").text
-    assert "stops" not in way.delete_topic("copy").text
+    way.broker.cli("consume", "-G", "billing", "-o", "beginning", "-c", "1", "source")
+    wait_for(lambda: "cannot tell" not in way.delete_topic("source").text, "the coordinators")
+    assert "these groups read it, and lose their offsets: billing\n" in way.delete_topic("source").text
+    assert not re.search("stops|groups", way.delete_topic("copy").text)
     execute_after_change(way, plan, lambda *done: way.delete_topic("source", *done), "200 records")
     wait_for(lambda: not way.delete_topic("source").is_done, "the deletion")
     drop_topics(way, "copy")
+
+
+def a_later_topic_of_the_same_name_is_refused(way: Api) -> None:
+    """Only the API keeps a plan."""
+    make_topic(way, "twice")
+    write(way, "twice", 3)
+    deletion, change = way.delete_topic("twice"), way.settings("twice", {"cleanup.policy": "compact"})
+    records = {"before": {0: 2}, "topic_id": way.broker.get("/topics/twice/deletion")["topic_id"]}
+    drop_topics(way, "twice")
+    make_topic(way, "twice")
+    write(way, "twice", 3)
+    for outcome in (way.delete_topic("twice", deletion), way.settings("twice", {"cleanup.policy": "compact"}, change),
+                    way.ask("DELETE", "/topics/twice/records", records)):
+        assert outcome.text.startswith("409 nothing was"), outcome
+    assert way.delete_topic("twice").text == "3 records"
+    drop_topics(way, "twice")
 
 
 def records_are_deleted_at_every_leader(way: Command) -> None:
@@ -237,7 +256,6 @@ def records_are_deleted_at_every_leader(way: Command) -> None:
     assert way.delete_records("spread", 3, 4).is_done and "6 records" in way.delete_topic("spread").text
     if isinstance(way, Api):
         assert not way.delete_records("spread", 4, 5).is_done and way.delete_records("spread", 3, 4).text == "0 records"
-        assert way.ask("DELETE", "/topics/spread/records", {"before": {0: 5}, "topic_id": "another"}).text.startswith("409 ")
         assert "6 records" in way.delete_topic("spread").text
     drop_topics(way, "spread")
 
@@ -249,10 +267,10 @@ CASES = [a_reset_plans_with_the_value_that_applies_afterwards, a_change_for_the_
 
 def both_ways(brokers: list[Broker]) -> list[Callable[[], None]]:
     """Returns a test for each case and each way."""
-    def bind(case: Callable[[Command], None], way: type[Command]) -> Callable[[], None]:
+    def bind(case: Callable[..., None], way: type[Command]) -> Callable[[], None]:
         def test() -> None:
             case(way(brokers))
         test.__name__ = "%s_by_%s" % (case.__name__, way.__name__.lower())
         return test
 
-    return [bind(case, way) for case in CASES for way in (Command, Api)]
+    return [bind(case, way) for case in CASES for way in (Command, Api)] + [bind(a_later_topic_of_the_same_name_is_refused, Api)]

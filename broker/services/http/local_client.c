@@ -27,17 +27,22 @@ enum pst_status local_client_send(struct http_call *call, int16_t api_key, int16
     return local_client_send_within(call, THIS_BROKER_MS, api_key, version, request, ret_response);
 }
 
+bool local_client_require_controller(struct http_call *call)
+{
+    if (quorum_state_of(call->admin->api->metadata).silence_us / 1000 <= HEALTH_SILENCE_MS)
+        return true;
+    http_problem(call, 503, NULL, NULL,
+                 "no controller is active, so nothing was changed: " NO_CONTROLLER_HELP);
+    return false;
+}
+
 bool local_client_send_or_fail(struct http_call *call, int16_t api_key, int16_t version, const void *request,
                                void *ret_response)
 {
     enum pst_status status;
 
-    if ((dispatch_find(api_key)->flags & API_FORWARDED) != 0 &&
-        quorum_state_of(call->admin->api->metadata).silence_us / 1000 > HEALTH_SILENCE_MS) {
-        http_problem(call, 503, NULL, NULL,
-                     "no controller is active, so nothing was changed: " NO_CONTROLLER_HELP);
+    if ((dispatch_find(api_key)->flags & API_FORWARDED) != 0 && !local_client_require_controller(call))
         return false;
-    }
     status = local_client_send(call, api_key, version, request, ret_response);
     if (status == PST_OK)
         return true;

@@ -19,6 +19,8 @@ MUST_CHECK enum pst_status local_client_send(struct http_call *call, int16_t api
 /* Like local_client_send with another timeout, for requests that depend on other nodes, which may be down. */
 MUST_CHECK enum pst_status local_client_send_within(struct http_call *call, int timeout_ms, int16_t api_key,
                                                     int16_t version, const void *request, void *ret_response);
+/* Ends the call and returns false if no controller is active, so that a change would only time out. */
+bool local_client_require_controller(struct http_call *call);
 /* Like local_client_send, but ends the call with an error and returns false if there is no response. */
 bool local_client_send_or_fail(struct http_call *call, int16_t api_key, int16_t version, const void *request,
                                void *ret_response);

@@ -1,4 +1,4 @@
-/* Runs and prints the plans of protocol/ops/settings and protocol/ops/records. Main thread; cli must be
+/* Runs and prints the plans of protocol/ops/settings and protocol/ops/deletion. Main thread; cli must be
  * connected. */
 #ifndef PENSTOCK_CLIENT_CLI_OPS_CLI_PLANS_H
 #define PENSTOCK_CLIENT_CLI_OPS_CLI_PLANS_H

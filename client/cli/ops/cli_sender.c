@@ -1,5 +1,6 @@
 #include "client/cli/ops/cli_sender.h"
 
+#include "client/admin/controller_call.h"
 #include "client/core/call.h"
 #include "common/list.h"
 #include "protocol/api.h"
@@ -41,7 +42,9 @@ static enum kafka_error send_through_library(struct request_sender *base,
         base->problem = pst_status_text(PST_NOMEM);
         return KAFKA_UNKNOWN_SERVER_ERROR;
     }
-    if (call_send(client, &call, reply, &error) != 0) {
+    if ((sender->repeats_all && outgoing->broker == TO_CONTROLLER
+             ? controller_call_send(client, &call, KAFKA_NOT_CONTROLLER, reply, &error)
+             : call_send(client, &call, reply, &error)) != 0) {
         sender->error = error;
         base->problem = sender->error.text;
         return error.code == PST_ERR_TIMED_OUT || error.code == PST_ERR_TRANSPORT

@@ -1,4 +1,5 @@
 /* penstock topics: list, describe, create, delete, partitions. */
+#include "client/admin/controller_call.h"
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/linked_topics.h"
@@ -12,8 +13,8 @@
 #include "client/cli/topics/topics_list.h"
 #include "protocol/error_codes.h"
 #include "protocol/error_texts.h"
+#include "protocol/ops/deletion/deletion.h"
 #include "protocol/ops/growth/growth.h"
-#include "protocol/ops/records/deletion.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -166,59 +167,75 @@ static int create(void *arg)
     return code;
 }
 
-static int preview_topic_deletions(const struct topics *topics)
+static int report_topic_deletion(const struct topics *topics, const struct cli_planner *planner,
+                                 const char *name, enum kafka_error error, struct str refusal)
+{
+    bool is_missing = error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+
+    if (error == KAFKA_NONE || (is_missing && topics->if_exists))
+        return report_topic_outcome(topics, "delete", "deleted", name, &(struct pst_outcome){error}, true);
+    cli_planner_report(planner, error, is_missing ? str_null() : str_items(refusal), name);
+    return CLI_FAILED;
+}
+
+static int preview_topic_deletion(const struct topics *topics, const struct cli_planner *planner,
+                                  const char *name)
+{
+    struct topic_deletion plan;
+    enum kafka_error error = topic_deletion_plan(&planner->client, str_of(name), &plan);
+
+    if (error != KAFKA_NONE)
+        return report_topic_deletion(topics, planner, name, error, str_null());
+    for (size_t i = 0; i < plan.warning_count; i++)
+        cli_error(&topics->cli, "warning: %s: %s", name, plan.warnings[i]);
+    warn_of_queue_part(&topics->cli, name);
+    cli_print_preview(&topics->cli, "delete", "topic", name, plan.record_count, "records");
+    return CLI_OK;
+}
+
+static int delete_named_topics(const struct topics *topics, const struct cli_planner *planner)
 {
     const struct cli *cli = &topics->cli;
-    struct cli_planner planner;
+    struct str *names = arena_array(planner->client.arena, (size_t)cli->argc, sizeof *names);
+    struct delete_topics_response response;
+    enum kafka_error error = KAFKA_UNKNOWN_SERVER_ERROR;
+    const char *last = NULL;
     int code = CLI_OK;
 
-    if (!cli_planner_init(&planner, cli, CLI_CONNECT_MS))
-        return CLI_FAILED;
+    for (int i = 1; names != NULL && i < cli->argc; i++)
+        names[i - 1] = str_of(cli->argv[i]);
+    if (names == NULL ||
+        (error = topics_delete(&planner->client, names, cli->argc - 1, NULL, &response)) != KAFKA_NONE)
+        return report_topic_deletion(topics, planner, "delete", error, str_null());
     for (int i = 1; i < cli->argc; i++) {
-        struct topic_deletion plan;
-        struct pst_outcome outcome = {topic_deletion_plan(&planner.client, str_of(cli->argv[i]), &plan)};
+        struct delete_topics_response_deletable_topic_result result = {.error_code =
+                                                                           KAFKA_UNKNOWN_SERVER_ERROR};
 
-        for (size_t k = 0; k < plan.warning_count; k++)
-            cli_error(cli, "warning: %s", plan.warnings[k]);
-        warn_of_queue_part(cli, cli->argv[i]);
-        snprintf(outcome.text, sizeof outcome.text, "%s", pst_err_text(outcome.code));
-        if (outcome.code == 0)
-            cli_print_preview(cli, "delete", "topic", cli->argv[i], plan.record_count, "records");
-        else
-            code |=
-                report_topic_outcome(topics, "delete", "deleted", cli->argv[i], &outcome,
-                                     topics->if_exists && outcome.code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+        for (int32_t k = 0; k < response.responses_count; k++)
+            if (str_equal(response.responses[k].name, names[i - 1]))
+                result = response.responses[k];
+        last = result.error_code == KAFKA_NONE ? cli->argv[i] : last;
+        code |= report_topic_deletion(topics, planner, cli->argv[i], result.error_code, result.error_message);
     }
-    arena_free(planner.client.arena);
+    if (last != NULL)
+        await_topic_on_brokers(cli->client, last, 0, INT64_MAX);
     return code;
 }
 
 static int delete_topics(void *arg)
 {
     struct topics *topics = arg;
-    size_t count = (size_t)topics->cli.argc - 1;
-    struct pst_error error = {PST_ERR_NO_MEMORY, "out of memory"};
-    struct pst_topic_removal *removals;
+    struct cli *cli = &topics->cli;
+    struct cli_planner planner;
     int code = CLI_OK;
 
-    if (!cli_connect(&topics->cli))
+    if (!cli_connect(cli) || !cli_planner_init(&planner, cli, cli->dry_run ? CLI_CONNECT_MS : CLI_TIMEOUT_MS))
         return CLI_FAILED;
-    if (topics->cli.dry_run)
-        return preview_topic_deletions(topics);
-    removals = calloc(count, sizeof *removals);
-    for (size_t i = 0; removals != NULL && i < count; i++)
-        removals[i].name = topics->cli.argv[i + 1];
-    if (removals == NULL ||
-        pst_delete_topics(topics->cli.client, removals, count, CLI_TIMEOUT_MS, &error) != 0) {
-        cli_report_error(&topics->cli, "delete", &error);
-        free(removals);
-        return CLI_FAILED;
-    }
-    for (size_t i = 0; i < count; i++)
-        code |= report_topic_outcome(topics, "delete", "deleted", removals[i].name, &removals[i].outcome,
-                                     topics->if_exists &&
-                                         removals[i].outcome.code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
-    free(removals);
+    for (int i = 1; cli->dry_run && i < cli->argc; i++)
+        code |= preview_topic_deletion(topics, &planner, cli->argv[i]);
+    if (!cli->dry_run)
+        code = delete_named_topics(topics, &planner);
+    arena_free(planner.client.arena);
     return code;
 }
 

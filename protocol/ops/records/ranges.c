@@ -50,7 +50,8 @@ bool topic_has_replica_on(const struct metadata_response_topic *topic, int32_t b
 struct record_range range_of_partition(const struct metadata_response_topic *topic, int32_t partition,
                                        int64_t time_ms)
 {
-    struct record_range range = {topic->name, partition, -1, time_ms, KAFKA_UNKNOWN_TOPIC_OR_PARTITION};
+    struct record_range range = {
+        topic->name, partition, -1, time_ms, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, .topic_id = &topic->topic_id};
 
     /* Brokers usually list the partitions in their order. */
     for (int32_t i = 0; i < topic->partitions_count && range.error != KAFKA_NONE; i++) {
@@ -58,7 +59,8 @@ struct record_range range_of_partition(const struct metadata_response_topic *top
             &topic->partitions[((uint32_t)partition + (uint32_t)i) % (uint32_t)topic->partitions_count];
 
         if (found->partition_index == partition)
-            range = (struct record_range){topic->name, partition, found->leader_id, time_ms};
+            range = (struct record_range){topic->name, partition, found->leader_id, time_ms,
+                                          .topic_id = &topic->topic_id};
     }
     return range;
 }
@@ -222,6 +224,12 @@ static bool find_new_leaders(const struct records_client *client, struct record_
         if (range->is_pending && (found.topics_count != 1 || !str_equal(found.topics->name, range->topic)) &&
             topics_look_up(client, range->topic, &found) != KAFKA_NONE)
             return false;
+        if (range->is_pending && range->topic_id != NULL &&
+            !uuid_equal(range->topic_id, &found.topics->topic_id)) {
+            range->error =
+                KAFKA_UNKNOWN_TOPIC_ID; /* its offsets mean nothing in a later topic of that name */
+            range->is_pending = false;
+        }
         if (range->is_pending)
             range->leader = range_of_partition(found.topics, range->partition, -1).leader;
         is_any |= range->is_pending;

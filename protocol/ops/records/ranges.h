@@ -38,6 +38,7 @@ struct record_range {
     const struct list_offsets_response_partition_response *listed;
 
     /* private */
+    const struct uuid *topic_id; /* may be NULL */
     bool is_pending, is_asked;
 };
 

@@ -44,7 +44,9 @@ def a_dead_broker_that_nobody_can_fence_is_not_online() -> None:
     eventually(lambda: [one["state"] for one in nodes[1].get("/cluster")["brokers"]] == ["fenced", "online", "silent"], 60)
     assert [[detail["broker"] for detail in one["details"]] for one in nodes[1].get("/overview")["health"] if one["check"] == "broker_silent"] == [[3]]
     eventually(lambda: nodes[1].get("/overview")["health"][0]["check"] == "no_controller", 60)
-    assert "no controller is active" in nodes[1].ask("POST", "/users", {"name": "late", "password": "secret"})[1]["detail"]
+    for request in (("POST", "/users", {"name": "late", "password": "secret"}), ("DELETE", "/topics/any"),
+                    ("PATCH", "/settings", {"set": {"log.retention.ms": "9d"}})):
+        assert "no controller is active" in nodes[1].ask(*request)[1]["detail"]
 
 
 cluster = Cluster()

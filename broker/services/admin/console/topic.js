@@ -1,5 +1,5 @@
 // A topic's partitions and settings.
-import { html, useState } from './preact.js';
+import { html, useRef, useState } from './preact.js';
 import { api, mayCluster, query, seesCluster, send, useDaemon, usePolled, useTopic, useTopicRights } from './api.js';
 import { Badge, Confirm, Field, FormDialog, Loaded, Pages, Table, TopicHead, go, link } from './parts.js';
 import { Replicas } from './replicas.js';
@@ -107,21 +107,22 @@ export function Partitions({ names: [topic], values }) {
   `;
 }
 
-/** Shows the present plan, whose digest binds the deletion. */
+/** Shows the present plan, whose digest binds the deletion.  It never deletes a later topic of the same name. */
 function DeleteTopic({ topic, onClose }) {
   const plan = usePolled(api`topics/${topic}/deletion`);
   const { about } = useTopic(topic, true);
-  const readers = usePolled(`groups${query({ topic, limit: 10 })}`, false).data;
+  const id = useRef(null);
+  id.current ??= plan.data?.topic_id;
   const remove = async () => {
     if (!plan.data) throw plan.problem ?? new Error('The broker has not counted the records yet.');
+    if (plan.data.topic_id !== id.current) throw new Error('Nothing was deleted, because the topic was deleted and created again. To delete the new one, open this dialog again.');
     await send('DELETE', api`topics/${topic}` + query({ digest: plan.data.digest }));
     go('#/topics');
   };
   return html`<${Confirm} title="Delete topic" button="Delete" word=${topic} act=${remove} onClose=${onClose}>
     <${Loaded} from=${plan}>${({ records, warnings }) => html`<div style="display: grid; gap: 8px">
-      <p>This permanently deletes the topic with ${records == null ? 'an unknown number of records' : `${records > 0 ? 'up to ' : ''}${plural(records, 'record')}`}${about && `, ${bytes(about.bytes)} in ${plural(about.partitions, 'partition')}`}${about?.remote_bytes > 0 && `, and its ${bytes(about.remote_bytes)} in the bucket`}.</p>
-      ${warnings.map((text) => html`<p class="note">Then ${text}.</p>`)}
-      ${readers?.total > 0 && html`<p class="note">These groups read it, and lose their offsets: ${readers.groups.map(({ group }) => group).join(', ')}${readers.total > readers.groups.length && `, and ${count(readers.total - readers.groups.length)} more`}.</p>`}
+      <p>This permanently deletes the topic with ${records == null ? 'an unknown number of records' : `${records > 0 ? 'about ' : ''}${plural(records, 'record')}`}${about && `, ${bytes(about.bytes)} in ${plural(about.partitions, 'partition')}`}${about?.remote_bytes > 0 && `, and its ${bytes(about.remote_bytes)} in the bucket`}.</p>
+      ${warnings.map((text) => html`<p class="note">${text[0].toUpperCase()}${text.slice(1)}.</p>`)}
     </div>`}<//>
     ${topic === '_schemas' && html`<p class="note bad">This topic holds every schema of the schema registry. Without it, records that were written with a schema cannot be decoded.</p>`}
   <//>`;

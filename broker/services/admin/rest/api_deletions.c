@@ -5,11 +5,9 @@
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/http_sender.h"
 #include "broker/services/http/local_client.h"
+#include "broker/services/http/other_brokers.h"
 #include "common/json/json_writer.h"
-#include "protocol/api.h"
-#include "protocol/ops/records/deletion.h"
-
-#include "msg/delete_topics.h"
+#include "protocol/ops/deletion/deletion.h"
 
 #define TOPIC_DELETION_MS 30000
 /* A forwarded request shares its connection with the broker's own writes, and must not outlast theirs. */
@@ -36,11 +34,14 @@ static bool plan_topic_deletion(struct http_call *call, struct topic_deletion *r
 void handle_get_topic_deletion(struct http_call *call)
 {
     struct buf *to = &call->response_body;
+    char id[UUID_TEXT_LENGTH + 1];
     struct topic_deletion plan;
 
     if (!plan_topic_deletion(call, &plan))
         return;
+    uuid_format(&plan.id, id);
     json_open(to, NULL, '{');
+    json_put_text(to, "topic_id", str_of(id));
     json_put_known(to, "records", plan.record_count);
     json_open(to, "warnings", '[');
     for (size_t i = 0; i < plan.warning_count; i++)
@@ -58,15 +59,16 @@ static bool lacks_topic_id(const struct metadata_image *image, const void *id)
 
 void handle_delete_topic(struct http_call *call)
 {
-    struct delete_topics_request request = {
-        .topic_names = &call->values[0], .topic_names_count = 1, .timeout_ms = TOPIC_DELETION_MS};
+    struct http_sender sender = http_sender_of(call, THIS_BROKER_MS);
     struct str digest = http_query_find(&call->query, "digest");
     const struct metadata_image *image = api_image(call);
     const struct metadata_topic *topic = image == NULL ? NULL : metadata_topic_find(image, call->values[0]);
     struct delete_topics_response response;
-    struct topic_deletion plan;
+    struct topic_deletion plan = {0};
+    enum kafka_error error;
 
-    if (image == NULL || (!str_is_null(digest) && !plan_topic_deletion(call, &plan)))
+    if (image == NULL || !local_client_require_controller(call) ||
+        (!str_is_null(digest) && !plan_topic_deletion(call, &plan)))
         return;
     if (!str_is_null(digest) && !str_equal_text(digest, plan.digest)) {
         http_problem(
@@ -74,11 +76,10 @@ void handle_delete_topic(struct http_call *call)
             "nothing was deleted, because the topic has changed since the plan; look at the new plan");
         return;
     }
-    if (!local_client_send_or_fail(call, API_DELETE_TOPICS, 5, &request, &response))
-        return;
-    if (response.responses_count != 1) {
-        http_problem(call, 500, NULL, NULL, "the broker's response has %d topics instead of one",
-                     response.responses_count);
+    error = topics_delete(&(struct records_client){&sender.base, call->arena, TOPIC_DELETION_MS},
+                          &call->values[0], 1, str_is_null(digest) ? NULL : &plan.id, &response);
+    if (error != KAFKA_NONE) {
+        http_kafka_problem(call, error, str_null(), NULL);
     } else if (response.responses[0].error_code != KAFKA_NONE) {
         http_kafka_problem(call, response.responses[0].error_code, response.responses[0].error_message, NULL);
     } else {

@@ -338,7 +338,8 @@ static void change_settings(struct http_call *call, struct owner owner)
     const struct describe_configs_response_result *now;
     bool is_visible;
 
-    if (!read_wanted_changes(call, owner, &wanted) || (now = fetch_settings(call, owner)) == NULL ||
+    if (!read_wanted_changes(call, owner, &wanted) || !local_client_require_controller(call) ||
+        (now = fetch_settings(call, owner)) == NULL ||
         (owner.type == METADATA_RESOURCE_BROKER && !choose_changed_brokers(call, now, &wanted)))
         return;
     if (settings_plan_make(plan) && !str_is_null(wanted.digest) &&

@@ -1,19 +1,28 @@
-/* Plans the deletion of a topic or of its oldest records, for the command line and the JSON API. Planning
- * changes nothing, and needs DESCRIBE on the topic. Thread: the sender's; the functions block. */
-#ifndef PENSTOCK_PROTOCOL_OPS_RECORDS_DELETION_H
-#define PENSTOCK_PROTOCOL_OPS_RECORDS_DELETION_H
+/* Deletes topics or their oldest records, for the command line and the JSON API. Planning changes nothing,
+ * and needs DESCRIBE on the topic. Thread: the sender's; the functions block. */
+#ifndef PENSTOCK_PROTOCOL_OPS_DELETION_DELETION_H
+#define PENSTOCK_PROTOCOL_OPS_DELETION_DELETION_H
 
 #include "protocol/ops/records/ranges.h"
 
+#include "msg/delete_topics.h"
+
 struct topic_deletion {
+    struct uuid id;
     int64_t record_count;  /* may be RECORDS_UNKNOWN */
-    const char **warnings; /* one for each topic or group that depends on the topic */
+    const char **warnings; /* about the topics and groups that depend on the topic */
     size_t warning_count;
     char digest[PLAN_DIGEST_BYTES]; /* also differs for a later topic of the same name */
 };
 
 MUST_CHECK enum kafka_error topic_deletion_plan(const struct records_client *client, struct str name,
                                                 struct topic_deletion *ret);
+/* Deletes the topics in one request, so that the parts of a queue can go together. Unless it is NULL, `id` is
+ * that of the only topic, and a later topic of the same name stays. Without an error, *ret has a result for
+ * each different name. */
+MUST_CHECK enum kafka_error topics_delete(const struct records_client *client, struct str *names,
+                                          int32_t count, const struct uuid *id,
+                                          struct delete_topics_response *ret);
 
 /* Where the records that stay begin in one partition. */
 struct deletion_end {
