@@ -483,8 +483,6 @@ void log_roll_overdue(struct log *log, bool needs_space);
 /* Applies retention.ms and retention.bytes, deletes segments below the log start, and removes expired
  * producers. Returns the number of deleted segments. Runs on a worker. */
 unsigned log_retain(struct log *log);
-/* Returns how many bytes log_retain would delete now under `config`. Blocks briefly. */
-int64_t log_expired_bytes(struct log *log, const struct log_config *config);
 
 /* ---- producers ---- */
 

@@ -255,28 +255,6 @@ int64_t log_deleted_bytes(struct log *log)
     return bytes;
 }
 
-int64_t log_expired_bytes(struct log *log, const struct log_config *config)
-{
-    struct expiry_search search = {.retention_ms = config->retention_ms,
-                                   .counts_from_arrival = config->counts_from_arrival,
-                                   .is_estimate = true};
-    int64_t high_watermark = log_offsets(log).high_watermark;
-    int64_t unexpired_from = 0;
-    int64_t bytes = 0;
-    unsigned count;
-
-    if (log_is_offline(log))
-        return 0;
-    if (config->delete_expired && config->retention_ms >= 0)
-        unexpired_from = first_unexpired(log, &search);
-    pthread_mutex_lock(&log->append_lock);
-    count = count_expired(log, total_limits(log, config, unexpired_from, high_watermark));
-    for (unsigned i = 0; i < count; i++)
-        bytes += log->segments[i]->size_bytes;
-    pthread_mutex_unlock(&log->append_lock);
-    return bytes;
-}
-
 /* The segments that one pass deletes for one reason. */
 struct deleted_run {
     unsigned segments;

@@ -450,19 +450,6 @@ int64_t partition_kept_bytes(struct partition *partition, int64_t *ret_end_offse
     return bytes;
 }
 
-int64_t partition_expired_bytes(struct partition *partition, const struct log_config *config)
-{
-    unsigned pin;
-    struct log *log = partition_pin_log(partition, &pin);
-    int64_t bytes;
-
-    if (log == NULL)
-        return 0;
-    bytes = log_expired_bytes(log, config);
-    partition_unpin_log(partition, pin);
-    return bytes;
-}
-
 bool partition_report_damage(struct partition *partition, int64_t offset, bool is_certain)
 {
     unsigned pin;

@@ -101,8 +101,6 @@ void partition_confirm_floor(struct partition *partition, int64_t stored_start, 
 bool partition_starts_below_floor(struct partition *partition); /* see log_limit_floor; never blocks */
 /* As log_kept_bytes. Both results are 0 if the log is unusable. */
 int64_t partition_kept_bytes(struct partition *partition, int64_t *ret_end_offset);
-/* Returns how many bytes retention would delete now under `config`. Blocks briefly. */
-int64_t partition_expired_bytes(struct partition *partition, const struct log_config *config);
 /* Returns false if no check follows. */
 bool partition_report_damage(struct partition *partition, int64_t offset, bool is_certain);
 

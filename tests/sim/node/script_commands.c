@@ -778,8 +778,7 @@ static void run_dirty(void)
 
 static void run_excess(void)
 {
-    say(script_text("expired=%" PRId64 " deleted=%" PRId64 " local_end=%" PRId64,
-                    log_expired_bytes(LOG, &node.disk.config), log_deleted_bytes(LOG),
+    say(script_text("deleted=%" PRId64 " local_end=%" PRId64, log_deleted_bytes(LOG),
                     log_local_excess_end(LOG)));
 }
 

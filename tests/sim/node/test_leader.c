@@ -352,7 +352,6 @@ static void expect_unusable(struct partition *unusable)
     assert_int_equal(partition_lookup(unusable, NULL), PST_OFFLINE);
     assert_int_equal(partition_raise_start(unusable, 0, &offsets.start), PST_OFFLINE);
     assert_false(partition_describe_log(unusable, &(struct replica_log){0}));
-    assert_int_equal(partition_expired_bytes(unusable, &node.disk.config), 0);
     assert_int_equal(partition_handle_follower_fetch(unusable, &(struct follower_fetch){0}, &end),
                      KAFKA_KAFKA_STORAGE_ERROR);
     assert_int_equal(end.epoch, -1);
