@@ -40,11 +40,11 @@ static void a_partition_gets_exactly_one_valid_batch(void **state)
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         struct record_batch_header batch[2] = {{.magic = rows[i].magic}};
         struct wire_records records = {.at = (void *)batch, .length = rows[i].sent_bytes};
-        bool has_key;
+        int64_t producer_id;
 
         store_be32(batch->length.bytes, rows[i].stated_bytes - RECORD_BATCH_LOG_OVERHEAD);
         store_be16(batch->attributes.bytes, rows[i].codec);
-        assert_int_equal(check_produce_records(&records, rows[i].version, &has_key), rows[i].error);
+        assert_int_equal(check_produce_records(&records, rows[i].version, &producer_id), rows[i].error);
     }
 }
 
