@@ -383,7 +383,8 @@ static void warn_of_topic_loss(struct survey *survey, const struct surveyed_topi
                                                                                : "");
     old = survey->level == FROM_TOPIC
               ? survey_setting(survey, loss->broker, topic, keep_rule_names[cause], false)
-              : survey_option(survey, loss->broker, change->name, false);
+              : survey_option(survey, survey->level == FROM_BROKER ? &survey->named : loss->broker,
+                              change->name, false);
     warning->cause = change;
     warning->undo_value = old.source == survey->level ? old.text : str_null();
 }

@@ -100,12 +100,49 @@ static struct setting_value value_after_change(const struct survey *survey, cons
                                   survey->level};
 }
 
+/* A broker on which an option is not set keeps the value of another broker that deletes less. Its built-in
+ * default then follows as a second synonym. Returns that one, or a null text. */
+static struct setting_value default_below_kept(struct arena *arena, const described_setting *option)
+{
+    if (option == NULL || option->synonyms_count != 2 || option->synonyms->source != FROM_DEFAULT)
+        return (struct setting_value){str_null(), FROM_DEFAULT};
+    return setting_value_below(
+        arena,
+        &(described_setting){
+            .name = option->name, .value = str_null(), .synonyms = option->synonyms + 1, .synonyms_count = 1},
+        0);
+}
+
+/* Returns what another broker has after a change of the named one. A third broker may make it keep more. */
+static struct setting_value follower_value(const struct survey *survey, const described_setting *option,
+                                           struct str name)
+{
+    struct arena *arena = survey->plan->client.arena;
+    struct setting_value now = setting_value_below(arena, option, 0),
+                         built_in = default_below_kept(arena, option);
+    struct str before = survey_option(survey, &survey->named, name, false).text,
+               after = survey_option(survey, &survey->named, name, true).text;
+    int64_t limit, usual;
+
+    if (str_is_null(built_in.text) || str_equal(before, after))
+        return now;
+    if (!str_parse_i64(built_in.text, &usual)) /* the policy */
+        return str_list_has(after, STR_LITERAL("delete")) && !str_list_has(before, STR_LITERAL("delete"))
+                   ? built_in
+                   : now;
+    if (!str_equal(before, now.text) || !str_parse_i64(after, &limit))
+        return now;
+    return limit < 0 || limit > usual ? (struct setting_value){after, FROM_DEFAULT} : built_in;
+}
+
 struct setting_value survey_option(const struct survey *survey, const struct surveyed_broker *broker,
                                    struct str name, bool is_after)
 {
     const described_setting *option = described_setting_find(broker->settings, name);
     struct arena *arena = survey->plan->client.arena;
 
+    if (is_after && survey->level == FROM_BROKER && broker->id != survey->named.id)
+        return follower_value(survey, option, name);
     return value_after_change(
         survey, is_after && survey->level != FROM_TOPIC ? survey_change_of(survey->plan, name) : NULL,
         setting_value_below(arena, option, 0), setting_value_below(arena, option, survey->level));
@@ -209,17 +246,17 @@ static void describe_surveyed_topics(struct survey *survey)
     }
 }
 
-/* Keeps the brokers sorted by their ids, and leaves out those that the plan does not affect. */
+/* Keeps the brokers sorted by their ids. Only a running broker can show that it follows the named one. */
 static bool add_surveyed_broker(struct survey *survey, int32_t id, bool is_stopped)
 {
     struct surveyed_broker *all;
     size_t at = 0;
-    int64_t named;
 
     while (at < survey->broker_count && survey->brokers[at].id < id)
         at++;
     if ((at < survey->broker_count && survey->brokers[at].id == id) ||
-        (survey->level == FROM_BROKER && !(str_parse_i64(survey->plan->name, &named) && named == id)))
+        (survey->level == FROM_BROKER && id != survey->named.id &&
+         (is_stopped || !settings_may_delete(survey->plan))))
         return true;
     all = arena_array(survey->plan->client.arena, survey->broker_count + 1, sizeof *all);
     for (size_t i = 0; all != NULL && i < survey->broker_count; i++)
@@ -285,6 +322,28 @@ static void describe_surveyed_broker(struct survey *survey, struct surveyed_brok
         survey, broker->id, &(struct describe_configs_request_resource){.resource_name = str_of(name)}, 1);
     if (broker->settings != NULL && broker->settings->error_code != KAFKA_NONE)
         broker->settings = NULL;
+}
+
+/* Leaves out the brokers that a change of the named one does not affect. */
+static void keep_affected_brokers(struct survey *survey)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < survey->broker_count; i++)
+        if (survey->brokers[i].id == survey->named.id)
+            survey->named = survey->brokers[i];
+    for (size_t i = 0; i < survey->broker_count; i++) {
+        const struct surveyed_broker *broker = &survey->brokers[i];
+        bool is_affected = broker->id == survey->named.id;
+
+        for (int32_t k = 0; k < survey->plan->change_count; k++)
+            is_affected |=
+                !str_equal(survey_option(survey, broker, survey->plan->changes[k].name, false).text,
+                           survey_option(survey, broker, survey->plan->changes[k].name, true).text);
+        if (is_affected)
+            survey->brokers[count++] = *broker;
+    }
+    survey->broker_count = count;
 }
 
 /* ---- the plan ---- */
@@ -361,21 +420,24 @@ static void survey_cluster(struct settings_plan *plan, const struct str *copies,
                                                                               : FROM_CLUSTER,
                             .last_warning = &plan->warnings};
     bool may_delete = copies != NULL || settings_may_delete(plan);
-    enum kafka_error error =
-        find_surveyed(&survey, may_delete || survey.level == FROM_TOPIC, copies, copy_count);
+    enum kafka_error error;
+    int64_t named;
 
+    survey.named.id = survey.level == FROM_BROKER && str_parse_i64(plan->name, &named) ? (int32_t)named : -1;
+    error = find_surveyed(&survey, may_delete || survey.level == FROM_TOPIC, copies, copy_count);
     if (error != KAFKA_NONE) {
         plan->error = plan->error != KAFKA_NONE ? plan->error : error;
         return;
     }
     describe_surveyed_topics(&survey);
-    for (size_t i = 0; i < survey.broker_count; i++) {
-        if (survey.brokers[i].is_stopped || (!may_delete && survey.level == FROM_TOPIC))
-            continue;
-        describe_surveyed_broker(&survey, &survey.brokers[i]);
-        if (may_delete)
+    for (size_t i = 0; i < survey.broker_count; i++)
+        if (!survey.brokers[i].is_stopped && (may_delete || survey.level != FROM_TOPIC))
+            describe_surveyed_broker(&survey, &survey.brokers[i]);
+    if (survey.level == FROM_BROKER)
+        keep_affected_brokers(&survey);
+    for (size_t i = 0; may_delete && i < survey.broker_count; i++)
+        if (!survey.brokers[i].is_stopped)
             survey_disks(&survey, &survey.brokers[i]);
-    }
     if (may_delete)
         survey_losses(&survey);
     for (int32_t i = plan->change_count; i > 0; i--)

@@ -44,6 +44,7 @@ struct survey {
     int8_t level; /* the source that the plan changes */
     struct surveyed_broker *brokers;
     size_t broker_count;
+    struct surveyed_broker named;  /* with FROM_BROKER, a copy of the broker whose settings change */
     struct surveyed_topic *topics; /* sorted by name */
     size_t topic_count;
     bool lacks_topics; /* the plan affects topics that the user may not describe */

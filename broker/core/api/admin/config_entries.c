@@ -110,10 +110,13 @@ static void add_option_synonyms(const struct config_sources *sources, const stru
         if (options_is_set(sources->call->env->file_options, row))
             add_synonym(entry, key, value_in(sources, sources->call->env->file_options, row),
                         SOURCE_STATIC_BROKER);
-        if (has_default(row) && sources->fallbacks &&
-            entry->synonyms_count == own_count) /* see kept_defaults.h */
+        /* No source sets the option, so the broker may keep another one's value (kept_defaults.h). */
+        if (has_default(row) && sources->fallbacks && entry->synonyms_count == own_count) {
             add_synonym(entry, str_of(finest->key), effective_value(sources, finest), SOURCE_DEFAULT);
-        else if (has_default(row))
+            if (!options_is_set(sources->call->env->options, finest))
+                continue;
+        }
+        if (has_default(row))
             add_synonym(entry, key, default_of(sources, row), SOURCE_DEFAULT);
     }
 }
