@@ -44,5 +44,6 @@ def a_plan_names_a_stopped_broker() -> None:
 if __name__ == "__main__":
     with Cluster() as cluster:
         brokers = [cluster.add(node_id, ["penstock.http.listener=http://127.0.0.1:0"]).start() for node_id in (1, 2, 3)]
-        run(*both_ways(brokers), the_minimum_of_replicas_is_offered_only_for_the_cluster,
-            a_plan_covers_the_brokers_that_follow_the_changed_one, a_plan_names_a_stopped_broker)
+        # A broker whose own value has been reset follows no other, so that case comes first.
+        run(a_plan_covers_the_brokers_that_follow_the_changed_one, *both_ways(brokers), the_minimum_of_replicas_is_offered_only_for_the_cluster,
+            a_plan_names_a_stopped_broker)
