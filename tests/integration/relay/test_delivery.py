@@ -193,9 +193,10 @@ def records_wait_while_the_target_is_gone() -> None:
 def a_client_cannot_stop_the_delivery_by_using_its_producer_id() -> None:
     later = pair("fenced")
     send(client, later, [at(b"1", 0)])
-    send(client, "fenced", [Sent(b"client", [])], producer=(read_until(client, "fenced", b"1")[0].producer, 5, 0))
+    forged = batch_of([Sent(b"client", [])], producer=(read_until(client, "fenced", b"1")[0].producer, 5, 0))
+    assert client.produce("fenced", forged)[0] == 31  # CLUSTER_AUTHORIZATION_FAILED
     send(client, later, [at(b"2", 0)])
-    assert values(read_until(client, "fenced", b"2")) == [b"1", b"client", b"2"]
+    assert values(read_until(client, "fenced", b"2")) == [b"1", b"2"]
 
 
 def chains_default_delays_and_fewer_partitions_work() -> None:

@@ -61,6 +61,8 @@ void forward_request(struct forwarding *forwarding)
 static const struct listener_addresses listeners = {
     .at = {{.name = "OUTSIDE", .host = "a.example", .port = 9092}, {.name = "INSIDE"}}, .count = 2};
 
+static const struct api_row plain_row;
+
 struct fixture {
     char *root;
     struct api_env env;
@@ -87,7 +89,8 @@ static int set_up(void **state)
     f->root = temp_dir_make();
     settings.dir = f->root;
     f->env = (struct api_env){.clock = &real_clock, .advertised = &listeners, .node_id = 1};
-    f->call = (struct call){.env = &f->env, .arena = arena_new(1u << 20), .principal = &principal_anonymous};
+    f->call = (struct call){
+        .env = &f->env, .row = &plain_row, .arena = arena_new(1u << 20), .principal = &principal_anonymous};
     assert_int_equal(metadata_open(&settings, &f->env.metadata, &text), PST_OK);
     metadata_register(f->env.metadata, &registration, metadata_op_new());
     metadata_create_topics(f->env.metadata, &topic, 1, false, f->call.arena, metadata_op_new());
