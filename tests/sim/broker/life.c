@@ -74,7 +74,7 @@ static void crash_if_due(void *arg)
 /* What a client has just been told is the most likely to be lost. */
 static void crash_if_due_after_step(void)
 {
-    if (steps_left > 0 && --steps_left == 0)
+    if (!are_crashes_held && steps_left > 0 && --steps_left == 0)
         end_life(planned_crash);
 }
 

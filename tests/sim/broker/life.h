@@ -22,7 +22,7 @@ bool life_plan_kill(struct client *client);
 bool life_plan_power_cut(struct client *client);
 /* The cut comes before the file operation with this number, or at once with 0. */
 void life_cut_power_before(unsigned operation, struct dice *dice);
-/* While crashes are held, file operations do not count towards a planned one. */
+/* While crashes are held, neither file operations nor steps count towards a planned one. */
 void life_hold_crashes(bool are_held);
 
 #endif
