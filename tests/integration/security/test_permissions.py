@@ -31,7 +31,8 @@ def the_controller_checks_the_apis_that_only_a_cluster_serves():
     with open(os.path.join(ROOT, "broker/core/api/dispatch.c")) as source:
         rows = [re.split(r",\s*", row) for row in re.findall(r"\{(API_\w+, \d.*?)\}", source.read(), re.S)]
     without_handler = {row[0]: row[4:7] for row in rows if row[7] == "NULL"}
-    assert without_handler == dict.fromkeys(["API_ADD_RAFT_VOTER", "API_REMOVE_RAFT_VOTER"], ["API_FORWARDED", "ACL_ALTER", "ACL_CLUSTER"])
+    assert without_handler == dict.fromkeys(["API_ADD_RAFT_VOTER", "API_REMOVE_RAFT_VOTER"],
+                                            ["API_FORWARDED | API_AUDITED", "ACL_ALTER", "ACL_CLUSTER"])
     assert len(rows) == len(broker.client().api_versions()) + len(without_handler)
 
 

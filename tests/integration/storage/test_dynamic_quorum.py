@@ -17,7 +17,8 @@ LEADER_CHANGE = b"\0\0\0\2"
 
 
 def new_broker(name: str, faults: bool = False) -> Broker:
-    return Broker(name, ["node.id=1", "log.retention.ms=-1"], faults=faults)  # the archive's records grow older
+    """The archive's records grow older, and its ACLs do not matter here."""
+    return Broker(name, ["node.id=1", "log.retention.ms=-1", "authorizer.class.name="], faults=faults)
 
 
 def on_kafkas_directory(broker: Broker, archive: str = "dynamic-quorum") -> Broker:
