@@ -17,6 +17,8 @@
 #define FEATURE_REFUSED_TEXT  "The update failed for all features since the following feature had an error: "
 /* In such a refusal: the active controller does not support the level. */
 #define LOCAL_CONTROLLER_TEXT "Local controller "
+/* Ends the refusal of a setting's value, as in Kafka, even if it is only too large. */
+#define NOT_AN_INT_TEXT       "Not a number of type INT"
 
 /* ---- within one process ---- */
 

@@ -3,6 +3,7 @@
 #include "common/buf.h"
 #include "common/text/disk_limit.h"
 #include "protocol/api.h"
+#include "protocol/error_texts.h"
 #include "protocol/health_report.h"
 #include "protocol/ops/settings/plan_internal.h"
 
@@ -479,5 +480,9 @@ bool settings_send(struct settings_plan *plan, bool validates_only)
         plan->error =
             response.responses_count == 1 ? response.responses->error_code : KAFKA_UNKNOWN_SERVER_ERROR;
     plan->refusal = response.responses_count == 1 ? str_items(response.responses->error_message) : str_null();
+    if (str_ends_with(plan->refusal, NOT_AN_INT_TEXT))
+        plan->refusal =
+            str_of(arena_printf(plan->client.arena, "%.*s; give a whole number of no more than %" PRId32,
+                                STR_FORMAT(plan->refusal), INT32_MAX));
     return plan->error == KAFKA_NONE;
 }

@@ -7,6 +7,7 @@
 #include "common/text/regex.h"
 #include "protocol/access/topic_name.h"
 #include "protocol/error_codes.h"
+#include "protocol/error_texts.h"
 
 #include <inttypes.h>
 
@@ -63,12 +64,10 @@ static bool whole_number_fits(const struct config_row *row, struct str value, st
     bool is_gzip_level = strcmp(row->name, config_rows[TOPIC_COMPRESSION_GZIP_LEVEL].name) == 0;
     int64_t number;
 
-    if (!str_parse_i64(bare_value(row, value), &number))
+    if (!parse_config_number(row, value, &number))
         return refuse_config_value(
-            row, value, row->type == CONFIG_INT ? "Not a number of type INT" : "Not a number of type LONG",
-            reason);
-    if (parse_config_number(row, value, &number) && number >= row->min && number <= row->max &&
-        (number != 0 || !is_gzip_level))
+            row, value, row->type == CONFIG_INT ? NOT_AN_INT_TEXT : "Not a number of type LONG", reason);
+    if (number >= row->min && number <= row->max && (number != 0 || !is_gzip_level))
         return true;
     if (row == &config_rows[SUBSCRIPTION_INTERVAL_MS]) {
         buf_printf(reason,
