@@ -557,7 +557,8 @@ static pst_err_t collect_dirs(struct pst_client *client, const int32_t *brokers,
                 response->results[k].limit_bytes, response->results[k].history_from_ms};
             ((struct pst_dir_limit_use *)(uintptr_t)result->limit_uses)[result->count] =
                 (struct pst_dir_limit_use){response->results[k].limit_used_bytes,
-                                           response->results[k].limit_spared_bytes};
+                                           response->results[k].limit_spared_bytes,
+                                           response->results[k].limit_other_bytes};
             ((bool *)(uintptr_t)result->cordoned)[result->count++] = response->results[k].is_cordoned;
             if (!copy_dir(arena, dir, &response->results[k]) ||
                 !add_deleted_bytes(arena, result, &response->results[k]) ||

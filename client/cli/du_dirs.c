@@ -42,7 +42,7 @@ void du_print_limits(const struct pst_log_dirs *found, bool whole_bytes)
 {
     for (size_t i = 0; i < found->count; i++) {
         const struct pst_log_dir *dir = &found->dirs[i];
-        int64_t other_bytes = found->limit_uses[i].used_bytes - sum_dir_bytes(dir);
+        int64_t other_bytes = found->limit_uses[i].other_bytes;
 
         if (found->limits[i].limit_bytes <= 0 || dir->code != PST_ERR_NONE)
             continue;

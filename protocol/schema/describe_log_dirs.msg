@@ -61,6 +61,7 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
         }
         LimitUsedBytes int64 2+ tag 1010 ignorable # all that counts toward LimitBytes
         LimitSparedBytes int64 2+ tag 1011 ignorable # the part that the limit cannot delete
+        LimitOtherBytes int64 2+ tag 1012 ignorable # the part of LimitUsedBytes that is not this directory's records
     }
     ReportsHealth bool 2+ tag 1001 ignorable # the broker fills the tags from 1001 to 1019
     HasController bool 2+ tag 1002 ignorable # an active controller has responded to the broker lately

@@ -389,10 +389,11 @@ struct pst_dir_limit {
     int64_t history_from_ms;
 };
 
-/* What counts toward that limit.  Both sizes are 0 without a limit, and for a broker of version 1. */
+/* What counts toward that limit.  The sizes are 0 without a limit, and for a broker of version 1. */
 struct pst_dir_limit_use {
     int64_t used_bytes;   /* the records, their indexes, and other files of the broker */
     int64_t spared_bytes; /* the part that the limit cannot delete */
+    int64_t other_bytes;  /* the part that is not this directory's records */
 };
 
 struct pst_log_dirs {

@@ -29,6 +29,7 @@ static void fill_dir_state(struct log_dir *dir, struct describe_log_dirs_respons
     if (result->limit_bytes > 0) {
         result->history_from_ms = log_dir_limit(dir)->history_from_ms;
         result->limit_used_bytes = log_dir_limit(dir)->used_bytes;
+        result->limit_other_bytes = log_dir_limit(dir)->other_bytes;
         result->limit_spared_bytes = log_dir_limit(dir)->spared_bytes;
     }
 }

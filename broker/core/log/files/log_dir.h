@@ -152,6 +152,7 @@ int32_t log_dir_pause_us(const struct log_dir *dir, enum disk_writer writer, int
 struct log_dir_limit {
     _Atomic int64_t bytes;          /* 0: there is no limit, and the other fields mean nothing */
     _Atomic int64_t used_bytes;     /* all that counts toward the limit */
+    _Atomic int64_t other_bytes;    /* the part of used_bytes that is not this directory's records */
     _Atomic int64_t neighbor_bytes; /* the part of used_bytes that is in other directories of the same disk */
     _Atomic int64_t spared_bytes;   /* the part that the last pass could not have deleted */
     _Atomic int64_t segment_bytes;  /* the logs that the limit may shorten roll at this size */

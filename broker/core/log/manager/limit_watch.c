@@ -184,6 +184,7 @@ static void publish_dir_limit(const struct log_manager *manager, struct manager_
                                        max_i64(max_i64(watch->grown_logs, watch->grown_logs_before), 1),
                                    largest_segment_bytes(bytes));
     limit->used_bytes = watch->used_bytes;
+    limit->other_bytes = watch->used_bytes - watch->log_bytes;
     if (atomic_exchange(&limit->bytes, bytes) == bytes)
         return;
     watch->pass_bytes = -1;
