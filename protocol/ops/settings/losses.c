@@ -354,6 +354,7 @@ static void warn_of_topic_loss(struct survey *survey, const struct surveyed_topi
     struct keeping after = keeping_of(survey, loss->broker, topic, true);
     int64_t count = loss->takes_any ? loss->total : loss->count;
     bool is_bound = loss->is_bound || loss->takes_any;
+    bool reaches_store = cause != RULE_TTL && keeping_of(survey, loss->broker, topic, false).is_tiered;
     struct str name = topic->layout->name;
     char amount[64] = "an unknown number of records";
     struct setting_value old;
@@ -373,10 +374,10 @@ static void warn_of_topic_loss(struct survey *survey, const struct surveyed_topi
             amount, STR_FORMAT(name), STR_FORMAT(after.value[RULE_AGE].text),
             STR_FORMAT(after.value[RULE_SIZE].text));
     else
-        warning = survey_warn(survey, name, count, "%.*s=%.*s %s %s of %.*s%s", STR_FORMAT(change->name),
+        warning = survey_warn(survey, name, count, "%.*s=%.*s %s %s of %.*s%s%s", STR_FORMAT(change->name),
                               STR_FORMAT(after.value[cause].text),
                               cause == RULE_TTL ? "makes consumers skip" : "lets the next cleanup delete",
-                              amount, STR_FORMAT(name),
+                              amount, STR_FORMAT(name), reaches_store ? ", also from the object store" : "",
                               cause == RULE_POLICY && loss->takes_any && after.compacts
                                   ? ": it keeps the last record of each key, and none without a key"
                               : count > 1 && count == loss->total && !is_bound ? ": that is all of them"
