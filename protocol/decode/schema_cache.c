@@ -150,7 +150,7 @@ static struct schema *get_permitted_schema(const struct schema_cache *cache, con
     struct schema *schema, *refusal;
 
     with_subjects.wants_subjects = query->version == 0;
-    schema = get(cache->shared, &with_subjects);
+    schema = (*get)(cache->shared, &with_subjects);
     if (schema == NULL || is_schema_permitted(cache, schema))
         return schema;
     refusal = malloc(sizeof *refusal);

@@ -141,10 +141,11 @@ static bool do_responding_brokers_differ(const struct health_scan *scan)
 
 void health_scan_all(const struct api_env *api, struct health_scan *ret)
 {
-    int64_t *counts = ret->health.report.counts;
+    int64_t *counts;
     int current, behind;
 
     health_scan_partitions(api, ret);
+    counts = ret->health.report.counts;
     /* A broker with a stalled disk may not describe its settings, which would hold up the report of the
      * stall. */
     if (counts[CHECK_DIR_STALLED] == 0 && counts[CHECK_METADATA_BEHIND] == 0)
