@@ -1,6 +1,7 @@
 #include "broker/tools/backup/whole_txns.h"
 
 #include "broker/core/log/files/producer_state.h"
+#include "broker/core/log/lost_end.h"
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/tools/backup/bucket_history.h"
 #include "broker/tools/backup/coordinator_state.h"
@@ -50,7 +51,9 @@ struct txn_scan {
     struct found_commit *commits;
     size_t commit_count;
     size_t commit_capacity;
-    int64_t suspect_ms; /* of the first commit that may not be whole */
+    int64_t suspect_ms;    /* of the first commit that may not be whole */
+    int64_t next_offset;   /* after the last batch that was read */
+    int64_t compacted_end; /* compaction may have used the records below it to remove others */
 };
 
 struct txn_cut {
@@ -61,10 +64,10 @@ struct txn_cut {
     struct hashmap *decisions;   /* struct logged_decision by transactional id, until the next record */
     struct arena *shares;
     struct arena *scratch;
-    int64_t common_ms;      /* every partition has all that was committed before; INT64_MAX: all are final */
-    int64_t logged_ms;      /* the coordinators' logs have the decisions from about common_ms up to here */
-    int64_t scan_ms;        /* no marker of a relevant decision is older */
-    int64_t cleaned_offset; /* of the coordinator's log that is being read */
+    int64_t common_ms;  /* every partition has all that was committed before; INT64_MAX: all are final */
+    int64_t logged_ms;  /* the coordinators' logs have the decisions from about common_ms up to here */
+    int64_t scan_ms;    /* no marker of a relevant decision is older */
+    int64_t closed_end; /* where the active segment of the coordinator's log that is being read begins */
 };
 
 struct logged_decision {
@@ -200,7 +203,7 @@ static enum pst_status read_coordinator_record(void *arg, const struct record *r
     (void)error;
     if (record->key.length < sizeof(int16_t) || load_be16(record->key.at) != 0)
         return PST_OK;
-    if (is_recent && record->offset < cut->cleaned_offset) /* compaction may have removed recent decisions */
+    if (is_recent && record->offset < cut->closed_end) /* compaction may have removed recent decisions */
         cut->logged_ms = cut->common_ms;
     previous = hashmap_remove(cut->decisions, record->key);
     if (previous != NULL && is_recent)
@@ -221,7 +224,7 @@ static bool read_decisions(struct txn_cut *cut, const struct bucket_histories *s
     void *decision;
 
     for (size_t i = 0; i < states->count && status == PST_OK; i++) {
-        cut->cleaned_offset = states->at[i].log.copy.cleaned_offset;
+        cut->closed_end = states->at[i].log.copy.last_base;
         status = history_read_batches(&states->at[i], 0, NULL, history_walk_records,
                                       &(struct history_walk){read_coordinator_record, cut}, &error);
     }
@@ -272,7 +275,7 @@ static enum pst_status scan_txn_marker(struct txn_scan *scan, struct txn_writer 
 
     if (commit.txn.first_offset >= 0)
         list_remove(&writer->open_link);
-    else if (batch->base_offset < scan->history->log.copy.cleaned_offset)
+    else if (batch->base_offset < scan->compacted_end)
         commit.txn.first_offset = batch->base_offset; /* compaction may have removed its records */
     writer->open.txn_first_offset = -1;
     if (commit.txn.first_offset < 0 || batch->record_count == 0 ||
@@ -289,6 +292,21 @@ static enum pst_status scan_txn_marker(struct txn_scan *scan, struct txn_writer 
     return PST_OK;
 }
 
+/* A round of compaction raises the cleaned offset only at its end, and a kill can lose even that. So if any
+ * record is missing, a round may have used all closed segments. The gap after an earlier loss is no sign of
+ * that, unless compaction has rewritten its marker, which then no longer counts as one. */
+static void note_missing_records(struct txn_scan *scan, const struct record_batch_info *batch)
+{
+    const struct copy_list *copy = &scan->history->log.copy;
+
+    if (batch->last_offset < scan->next_offset || scan->compacted_end >= copy->last_base)
+        return;
+    if (batch->record_count <= batch->last_offset_delta ||
+        (batch->base_offset > scan->next_offset && !log_is_gap_marker(batch)))
+        scan->compacted_end = copy->last_base;
+    scan->next_offset = batch->last_offset + 1;
+}
+
 static enum pst_status scan_txn_batches(struct entry_reader *reader, uint8_t *bytes, size_t size_bytes)
 {
     struct txn_scan *scan = CONTAINER_OF(reader, struct txn_scan, reader);
@@ -298,6 +316,7 @@ static enum pst_status scan_txn_batches(struct entry_reader *reader, uint8_t *by
          at += batch.size_bytes) {
         struct txn_writer *writer;
 
+        note_missing_records(scan, &batch);
         if ((batch.attributes & RECORD_BATCH_TRANSACTIONAL) == 0 || batch.producer_id < 0 ||
             batch.last_offset < reader->offset || batch.base_offset >= reader->limit)
             continue;
@@ -392,6 +411,8 @@ static enum pst_status scan_partition_txns(void *arg, size_t index, struct store
         return PST_OK;
     scan->reader = history_reader(scan->history, error);
     scan->reader.take = scan_txn_batches;
+    scan->next_offset = scan->history->log.copy.local_start;
+    scan->compacted_end = scan->history->log.copy.cleaned_offset;
     status = skip_old_objects(scan, &offset, error);
     if (status == PST_OK)
         status = entry_read(&scan->reader, offset, scan->history->end);
@@ -449,12 +470,13 @@ static bool undo_late_commits(const struct txn_scan *scan, struct whole_txns *wh
          commit++) {
         if (commit->time_ms < whole->cut_ms)
             continue;
-        if (commit->txn.first_offset < history->log.copy.cleaned_offset) {
-            cli_error(history->bucket->cli,
-                      "the backup may lack parts of the transactions from %s on, and compaction has removed "
-                      "the values of %s-%d that they replaced; choose an earlier round with --at, or add "
-                      "--partial-transactions and rebuild the state of your applications",
-                      bucket_round_time(whole->cut_ms, when), history->topic->name, history->index);
+        if (commit->txn.first_offset < scan->compacted_end) {
+            cli_error(
+                history->bucket->cli,
+                "the backup may lack parts of the transactions from %s on, and compaction may have removed "
+                "the values of %s-%d that they replaced; choose an earlier round with --at, or add "
+                "--partial-transactions and rebuild the state of your applications",
+                bucket_round_time(whole->cut_ms, when), history->topic->name, history->index);
             return false;
         }
         if (!ARRAY_RESERVE(undone->txns, undone->capacity, undone->count + 1))

@@ -17,7 +17,7 @@ struct whole_txns {       /* begins zeroed */
 
 /* Sets `undone` and `unchanged_end` in the histories, and adds the open transactions that must commit to
  * `decided`, whose `states` it reads. Downloads each partition's copy and newest objects. Blocks, and returns
- * false after printing an error, also if compaction has relied on a commit that must be undone. */
+ * false after printing an error, also if compaction may have relied on a commit that must be undone. */
 bool whole_txns_plan(const struct bucket_contents *bucket, struct bucket_histories *histories,
                      struct decided_txns *decided, struct whole_txns *ret);
 
