@@ -1,6 +1,7 @@
 """File systems for one test: tmpfs, or any other on a loop device.  They are mounted in a private mount namespace, so they go away
 with the process.  Needs root."""
-import contextlib, ctypes, fcntl, os, shutil, struct, subprocess, tempfile
+import contextlib, ctypes, fcntl, mmap, os, shutil, struct, subprocess, tempfile
+from collections.abc import Callable, Iterator
 
 from tests.harness.penstock import TMP, wait_for
 
@@ -32,6 +33,18 @@ def evict(path: str, position: int = 0, length: int = 0) -> None:
     with open(path, "rb") as file:
         os.fdatasync(file.fileno())
         os.posix_fadvise(file.fileno(), position, length, os.POSIX_FADV_DONTNEED)
+
+
+@contextlib.contextmanager
+def locking_pages(path: str) -> Iterator[Callable[[int], None]]:
+    """Some kernels evict pages even a moment after their use. This yields a function that loads the first bytes of the file, and keeps
+    them in the page cache until the block ends. Beyond RLIMIT_MEMLOCK, which is usually 8 MiB, it only loads them."""
+    with open(path, "r+b") as file, mmap.mmap(file.fileno(), 0) as mapped:
+        def lock(length: int) -> None:
+            if libc.mlock(ctypes.byref(ctypes.c_char.from_buffer(mapped)), ctypes.c_size_t(length)) != 0:
+                os.pread(file.fileno(), length, 0)
+        mapped.madvise(mmap.MADV_RANDOM)  # no read-ahead
+        yield lock
 
 
 def can_evict() -> bool:

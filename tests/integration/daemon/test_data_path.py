@@ -15,7 +15,7 @@ from pathlib import Path
 from tests.harness.batches import batch, raw_batches
 from tests.harness.certificates import make_self_signed
 from tests.harness.client import Client, fetch_request, fetch_result, produce_request, produce_results
-from tests.harness.file_systems import command, counts_cached_pages
+from tests.harness.file_systems import command, counts_cached_pages, locking_pages
 from tests.harness.messages import ask, encode_request
 from tests.harness.penstock import BUILD, NOT_DURABLE, TMP, Broker, is_sanitized, run
 
@@ -169,5 +169,9 @@ if __name__ == "__main__":
         broker.settings += settings
         broker.start()
         (loop,) = (str(thread) for thread, name in broker.thread_names().items() if name.startswith("loop"))
-        run(*tests)
+        old, small = ("%s/%s-0/%020d.log" % (broker.dir, topic, 0) for topic in ("old", "small"))
+        with locking_pages(old) as lock_old, locking_pages(small) as lock_small:
+            lock_old(os.path.getsize(old))
+            lock_small(os.path.getsize(small))
+            run(*tests)
         broker.stop()

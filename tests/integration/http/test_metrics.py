@@ -2,6 +2,7 @@
 import os, subprocess, time
 
 from tests.harness.batches import batch
+from tests.harness.file_systems import locking_pages
 from tests.harness.groups import by_partition, commit_request
 from tests.harness.messages import ask
 from tests.harness.metrics import scrape
@@ -150,12 +151,15 @@ def cold_reads_are_counted():
     for _ in range(3):
         assert client.produce("t", batch([os.urandom(600_000)]))[0] == 0
     name = 'penstock_log_cold_read_bytes_total{dir="%s"}' % broker.dir
-    assert client.fetch("t", 0)[0] == 0 and scrape(broker)[name] == 0
+    segment = os.path.join(broker.dir, "t-0", "%020d.log" % 0)
+    with locking_pages(segment) as lock:
+        lock(600_000)
+        assert client.fetch("t", 0)[0] == 0 and scrape(broker)[name] == 0
     broker.restart()  # the records are on disk
     client = broker.client()
 
     def read_cold():
-        with open(os.path.join(broker.dir, "t-0", "%020d.log" % 0), "rb") as file:
+        with open(segment, "rb") as file:
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         assert client.fetch("t", 0)[0] == 0
         return scrape(broker)[name]

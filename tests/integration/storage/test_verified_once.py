@@ -2,11 +2,12 @@
 import os
 import re
 import socket
+from collections.abc import Callable
 from pathlib import Path
 
 from tests.harness.batches import batch, raw_batches
 from tests.harness.client import fetch_request
-from tests.harness.file_systems import Unavailable, can_evict, counts_cached_pages, enter_mount_namespace, evict, mount_overlay
+from tests.harness.file_systems import Unavailable, can_evict, counts_cached_pages, enter_mount_namespace, evict, locking_pages, mount_overlay
 from tests.harness.penstock import Broker, left_out, run, wait_for
 from tests.harness.share_client import SETTINGS, Member, Queue, acks_of
 
@@ -26,12 +27,15 @@ def copied_bytes(of: Broker) -> int:
     return int(counts["rchar"]) - int(counts["wchar"])
 
 
-def consume(topic: str, offset: int = 0) -> tuple[int, int, int]:
-    """Returns the offset at which the consumer stops, its error, and how many times the broker has copied the topic for it."""
+def consume(topic: str, offset: int = 0, lock: Callable[[int], None] | None = None) -> tuple[int, int, int]:
+    """Returns the offset at which the consumer stops, its error, and how many times the broker has copied the topic for it.
+    `lock` keeps the fetched bytes in the page cache."""
     client, before, error = broker.client(), copied_bytes(broker), 0
     while offset < COUNT and not error:
         error, _, data = client.fetch(topic, offset, max_bytes=300000)
         offset += len(list(raw_batches(data)))
+        if lock:
+            lock(offset * len(BATCH))
     return offset, error, round((copied_bytes(broker) - before) / (COUNT * len(BATCH)))
 
 
@@ -55,18 +59,25 @@ def wait_until_records_are_old() -> None:
 
 
 def written_records_are_not_copied() -> None:
-    assert consume("written") == (COUNT, 0, 0)
-    queue, before, jobs = queues["written"], copied_bytes(broker), []
-    member = Member(queue.client, queue.name, queue.partitions)
-    while not jobs or jobs[-1].record.offset < COUNT - 1:
-        jobs = member.fetch(acks_of(jobs), most=10, wait_ms=1000)
-    assert copied_bytes(broker) - before < COUNT * len(BATCH) / 10
+    with locking_pages(segment("written")) as lock:
+        lock(COUNT * len(BATCH))
+        assert consume("written") == (COUNT, 0, 0)
+        queue, before, jobs = queues["written"], copied_bytes(broker), []
+        member = Member(queue.client, queue.name, queue.partitions)
+        while not jobs or jobs[-1].record.offset < COUNT - 1:
+            jobs = member.fetch(acks_of(jobs), most=10, wait_ms=1000)
+        assert copied_bytes(broker) - before < COUNT * len(BATCH) / 10
+
+
+def assert_copied_for_first_consumer_only(topic: str) -> None:
+    with locking_pages(segment(topic)) as lock:
+        assert consume(topic, lock=lock) == (COUNT, 0, 1)
+        assert consume(topic) == (COUNT, 0, 0)
 
 
 def cold_records_are_copied_for_their_first_consumer_only() -> None:
     evict(segment("cold"))
-    assert consume("cold") == (COUNT, 0, 1)
-    assert consume("cold") == (COUNT, 0, 0)
+    assert_copied_for_first_consumer_only("cold")
 
 
 def what_the_kernel_reads_ahead_is_verified() -> None:
@@ -117,7 +128,7 @@ def a_new_process_trusts_nothing() -> None:
     broker.start()
     assert consume("reloaded")[:2] == (DAMAGED, CORRUPT_MESSAGE)
     if counts_cached_pages():
-        assert [consume("written"), consume("written")] == [(COUNT, 0, 1), (COUNT, 0, 0)]
+        assert_copied_for_first_consumer_only("written")
 
 
 def start_with_records(name: str) -> tuple[Broker, dict[str, Queue]]:
@@ -145,7 +156,6 @@ if __name__ == "__main__":
     while prepared:
         broker, queues = prepared.pop(0)
         print("in " + broker.dir)
-        Path(segment("written")).read_bytes()  # some machines evict pages after seconds without use
         if counts_cached_pages():
             run(written_records_are_not_copied)
         if counts_cached_pages() and can_evict():
