@@ -452,7 +452,7 @@ static void checkpoint(struct follower *run)
 
     run->recovery_point = offsets.recovery_point;
     run->start = offsets.start;
-    run->cleaned = log_cleaned_offset(run->fixture.log);
+    run->cleaned = log_first_dirty(run->fixture.log);
     run->high_watermark = offsets.high_watermark;
 }
 

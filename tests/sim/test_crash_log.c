@@ -547,7 +547,7 @@ static void checkpoint(struct run *run)
     run->checkpointed_recovery_point = log_offsets(run->fixture.log).recovery_point;
     run->checkpointed_end = log_offsets(run->fixture.log).readable_end;
     run->checkpointed_start = log_offsets(run->fixture.log).start;
-    run->checkpointed_cleaned = log_cleaned_offset(run->fixture.log);
+    run->checkpointed_cleaned = log_first_dirty(run->fixture.log);
 }
 
 static void raise_start(struct run *run)

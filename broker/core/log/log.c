@@ -159,6 +159,7 @@ static struct log *log_new(const struct log_env *env, struct log_dir *dir, const
     atomic_init(&log->first_unstable, -1);
     atomic_init(&log->unsealed_from, INT64_MAX);
     atomic_init(&log->hidden_from, INT64_MAX);
+    atomic_init(&log->first_dirty, -1);
     atomic_init(&log->cleaned_offset, -1);
     atomic_init(&log->remote.start, -1);
     atomic_init(&log->remote.tiered_end, -1);

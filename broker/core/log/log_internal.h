@@ -166,7 +166,8 @@ struct log {
     _Atomic int64_t confirm_by_us;      /* monotonic; see log_await_confirmation; 0: no wait has begun */
     _Atomic int64_t kept_bytes;         /* this and the next: see log_kept_bytes */
     _Atomic int64_t kept_end;
-    _Atomic int64_t cleaned_offset; /* compacted below this offset; -1: never. Written by compaction */
+    _Atomic int64_t first_dirty;    /* see log_first_dirty */
+    _Atomic int64_t cleaned_offset; /* see log_cleaned_offset */
     _Atomic int64_t cleaning_end;   /* the last compaction has used the records below it to remove others */
     _Atomic int64_t unflushed_since_ms; /* 0: nothing unsynced */
     _Atomic unsigned states;            /* a bit for each enum log_state */

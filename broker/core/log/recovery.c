@@ -3,6 +3,7 @@
 #include "broker/core/log/damage.h"
 #include "broker/core/log/files/active_index.h"
 #include "broker/core/log/files/bad_batch.h"
+#include "broker/core/log/files/cleaned_offset.h"
 #include "broker/core/log/files/listing.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/lost_writes.h"
@@ -578,7 +579,7 @@ static enum pst_status take_segments(struct log *log, const struct segment_listi
 static bool is_sealed(const struct log *log, unsigned i)
 {
     return i + 1 < log->segment_count && segment_has_index(log->segments[i]) &&
-           (log->cleaned_offset > log->segments[i]->base_offset ||
+           (log->first_dirty > log->segments[i]->base_offset ||
             producer_snapshot_exists(log->path, log->segments[i + 1]->base_offset));
 }
 
@@ -916,6 +917,14 @@ static enum pst_status begin_empty_log(struct log *log, int64_t offset)
 }
 
 /* Fits the offsets, the leader epochs and the snapshots to the end that the scan has found. */
+/* Compaction never reaches into the active segment. */
+static int64_t saved_cleaned_offset(const struct scan *scan)
+{
+    if (!scan->listing.has_cleaned_offset)
+        return -1;
+    return min_i64(cleaned_offset_load(scan->log->path), log_active(scan->log)->base_offset);
+}
+
 static enum pst_status adopt_scanned_end(struct scan *scan)
 {
     struct log *log = scan->log;
@@ -925,8 +934,9 @@ static enum pst_status adopt_scanned_end(struct scan *scan)
 
     atomic_store(&log->end_offset, end);
     atomic_store(&log->recent_from, end);
-    if (log->cleaned_offset > end) /* otherwise new records would count as compacted */
-        atomic_store(&log->cleaned_offset, -1);
+    if (log->first_dirty > end) /* otherwise new records would count as compacted */
+        atomic_store(&log->first_dirty, -1);
+    atomic_store(&log->cleaned_offset, max_i64(log->first_dirty, saved_cleaned_offset(scan)));
     log_settle_txns(log);
     log->last_high_watermark = clamp_i64(scan->opening->high_watermark_checkpoint, start, end);
     if (log->env.replicated)
@@ -953,7 +963,7 @@ static enum pst_status recover_files(struct scan *scan)
 
     if (status == PST_OK)
         status = compare_files(scan);
-    atomic_store(&log->cleaned_offset, scan->opening->cleaner_checkpoint);
+    atomic_store(&log->first_dirty, scan->opening->cleaner_checkpoint);
     if (status == PST_OK)
         status = log->segment_count > 0 ? recover_segments(scan)
                                         : begin_empty_log(log, max_i64(scan->bounds.start_offset, 0));

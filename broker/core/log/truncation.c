@@ -83,6 +83,7 @@ static void settle_offsets(struct log *log, const struct truncation_plan *plan, 
     atomic_store(&log->end_offset, end);
     lower_to(&log->high_watermark, end);
     lower_to(&log->recovery_point, end);
+    lower_to(&log->first_dirty, plan->kept->base_offset);
     lower_to(&log->cleaned_offset, plan->kept->base_offset);
     log_lower_start(log, end);
     if (restart || log->remote.tiered_end > end)
@@ -96,6 +97,7 @@ static void settle_offsets(struct log *log, const struct truncation_plan *plan, 
         return;
     log_reset_start(log, end, plan->prefix != NULL);
     atomic_store(&log->recovery_point, end);
+    atomic_store(&log->first_dirty, -1);
     atomic_store(&log->cleaned_offset, -1);
     if (log->high_watermark >= 0)
         atomic_store(&log->high_watermark, end);
@@ -366,7 +368,7 @@ static enum pst_status truncate_locked(struct log *log, const struct truncation_
 {
     struct log_offsets before = log_offsets(log);
     int64_t recovery_point = log->recovery_point;
-    int64_t cleaned = log->cleaned_offset;
+    int64_t cleaned = log->first_dirty;
     bool restart = request->mode == TRUNCATE_ALL;
     struct removed_segments removed = {0};
     struct truncation_save save = {0};

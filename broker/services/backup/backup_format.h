@@ -136,7 +136,7 @@ struct copy_list {
     int64_t start_offset;   /* of the whole log */
     int64_t local_start;    /* the records from start_offset up to here are in the partition's objects */
     int64_t end_offset;     /* the high watermark; transactions may be open there */
-    int64_t cleaned_offset; /* -1: never compacted */
+    int64_t cleaned_offset; /* as log_cleaned_offset; in copies of 1.0.0 and earlier, as log_first_dirty */
     int32_t last_epoch;     /* of the last record; -1: unknown */
     int64_t first_base;     /* the base offsets of the first and the last segment, which may have no parts */
     int64_t last_base;

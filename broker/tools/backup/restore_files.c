@@ -2,6 +2,7 @@
 
 #include "broker/core/log/damage.h"
 #include "broker/core/log/files/checkpoint.h"
+#include "broker/core/log/files/cleaned_offset.h"
 #include "broker/core/log/files/restore_marks.h"
 #include "broker/core/log/files/trash.h"
 #include "broker/core/log/lost_end.h"
@@ -386,15 +387,25 @@ static enum pst_status fit_restored_state(struct restore_writer *writer,
         &files->next_schema_id);
 }
 
+/* A copy does not show whether its last compaction was finished, so the broker compacts the whole log again.
+ * The first record replaces no other, and a checkpoint after it still shows that the log has been compacted.
+ */
+static int64_t restored_first_dirty(const struct partition_history *history, const struct log *log)
+{
+    return min_i64(restored_cleaned_offset(history), log_offsets(log).local_start + 1);
+}
+
 static enum pst_status checkpoint_restored_log(const struct restore_writer *writer,
                                                const struct partition_history *history, const struct log *log)
 {
     struct log_offsets offsets = log_offsets(log);
     int64_t values[CHECKPOINT_COUNT] = {[RECOVERY_POINTS] = offsets.recovery_point,
                                         [LOG_STARTS] = offsets.local_start,
-                                        [CLEANED_OFFSETS] = restored_cleaned_offset(history)};
+                                        [CLEANED_OFFSETS] = restored_first_dirty(history, log)};
     enum pst_status status = PST_OK;
 
+    if (restored_cleaned_offset(history) >= 0)
+        status = cleaned_offset_save(&posix_files, log_path(log), restored_cleaned_offset(history));
     for (int i = 0; i < CHECKPOINT_COUNT && status == PST_OK; i++)
         if (values[i] >= 0)
             status = offset_checkpoint_add(writer->checkpoints[i], str_of(history->topic->name),

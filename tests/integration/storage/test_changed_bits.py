@@ -86,6 +86,7 @@ CASES = [
     ("ledger-0/*.txnindex", -1, [at(9)]),
     ("ledger-0/*.snapshot", -1, [at(-3)]),
     ("table-0/*.log", 0, [at(-3)]),
+    ("table-0/cleaned-offset", 0, [at(0), at(0, 2), at(0, 6)]),
     ("tiered-0/remote-log-checkpoint", 0, [at(2, 2)]),
     ("headless-0/.skipped-start", 0, [at(0, 2)]),
     ("holed-0/*.log.damaged", 0, [middle]),

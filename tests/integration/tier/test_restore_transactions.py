@@ -7,7 +7,7 @@ from pathlib import Path
 from tests.harness.admin import BROKER, TOPIC, alter, create
 from tests.harness.batches import batch
 from tests.harness.client import Closed
-from tests.harness.copying import COMPACTED, NEVER_CLEANED
+from tests.harness.copying import NEVER_CLEANED
 from tests.harness.penstock import run, wait_for
 from tests.harness.restoring import FREQUENT, KEEP_ROUNDS, BackedUpBroker, flipped
 from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, LATEST, SMALL_SEGMENTS, value_at
@@ -15,7 +15,7 @@ from tests.harness.transactions import Producer, read_committed
 
 INPUT_RECORDS = 100000
 EAGER_CLEANER = ["log.cleaner.backoff.ms=20", "log.cleaner.dedupe.buffer.size=1048576"]
-CLEANER_CHECKPOINT, EMPTY_CHECKPOINT = "cleaner-offset-checkpoint", "0\n0\n"
+RESUMED_CLEANUP = {"penstock.log.cleanup.paused": "false", "log.cleaner.io.max.bytes.per.second": "1000000000"}
 
 
 def counting_broker(name, *settings, **more):
@@ -196,24 +196,27 @@ def keyed(values, **more):
     return batch(values, keys=[b"k"], **more)
 
 
-def table_broker(name, topic_settings=COMPACTED, shares_batch=False):
+def table_broker(name, shares_batch=False):
     broker = BackedUpBroker(name, [*KEEP_ROUNDS, *EAGER_CLEANER]).start()
     create(broker.client(), "behind")
-    create(broker.client(), "table", topic_settings)
+    create(broker.client(), "table", NEVER_CLEANED)
     assert broker.client().produce("table", batch([b"old", b"other"], keys=[b"k", b"other"]) if shares_batch else keyed([b"old"]))[0] == 0
     return broker
 
 
-def roll_table(broker):
-    for index in range(5):
-        assert broker.client().produce("table", batch([value_at(index)], keys=[b"%d" % index]))[0] == 0
+def roll_table(broker, count=5):
+    client, first = broker.client(), broker.offset("table", LATEST)
+    for offset in range(first, first + count):
+        assert client.produce("table", batch([value_at(offset)], keys=[b"%d" % offset]))[0] == 0
 
 
 def compact_table_once(broker):
     """Removes a record, and leaves the old value in the compacted part."""
-    assert broker.client().produce("table", batch([b"replaced"], keys=[b"0"]))[0] == 0
+    assert broker.client().produce("table", batch([b"replaced", b"replacing"], keys=[b"r", b"r"]))[0] == 0
     roll_table(broker)
+    assert alter(broker.client(), TOPIC, "table", {"min.compaction.lag.ms": "0"})[0] == 0
     broker.logged_lines(" log.compacted ")
+    assert alter(broker.client(), TOPIC, "table", NEVER_CLEANED)[0] == 0
     assert b"replaced" not in read_committed(broker.client(), "table")
 
 
@@ -233,53 +236,83 @@ def commit_new_value(broker):
     assert producer.send("behind", [b"late"])[0] == producer.send("table", [b"new"], build=keyed)[0] == producer.end() == 0
 
 
-def back_up_with_checkpoint(broker, checkpoint):
-    """Backs up the compacted logs with an earlier checkpoint of the cleaner, as after a kill or a stop in the middle of a round."""
+def back_up_without_cleaned_offsets(broker):
+    """Backs up the compacted logs as a replica does that has fetched them, or as release 1.0.0 did during a compaction."""
     broker.stop()
-    Path(broker.dir, CLEANER_CHECKPOINT).write_text(checkpoint)
+    for path in *Path(broker.dir).glob("*/cleaned-offset"), Path(broker.dir, "cleaner-offset-checkpoint"):
+        path.unlink(missing_ok=True)
     broker.settings.append("log.cleaner.threads=0")
     broker.start().stop()
 
 
+def compact_old_value(broker):
+    """Returns at the first swap, so the round may still be running."""
+    assert alter(broker.client(), TOPIC, "table", {"min.compaction.lag.ms": "0"})[0] == 0
+    wait_for(lambda: b"old" not in read_committed(broker.client(), "table"), "the compaction")
+
+
+def values_of_key(broker):
+    return [value for value in read_committed(broker.client(), "table") if value.startswith((b"old", b"new"))]
+
+
 def test_a_commit_on_which_compaction_has_relied_stops_the_restore():
-    for case in "finished", "first-round", "part-of-batch", "before-gap", "second-round":
-        broker = table_broker(case, NEVER_CLEANED if case == "before-gap" else COMPACTED, shares_batch=case == "part-of-batch")
+    for ending in "finished", "stopped", "switched-off":
+        broker = table_broker(ending)
+        compact_table_once(broker)
+        commit_new_value(broker)
+        roll_table(broker, 20)
+        assert broker.client().produce("table", keyed([b"newer"]))[0] == 0
+        roll_table(broker)
+        if ending != "finished":
+            assert alter(broker.client(), BROKER, "", {"log.cleaner.io.max.bytes.per.second": "20000"})[0] == 0
+        compact_old_value(broker)
+        if ending == "finished":
+            broker.logged_lines(" log.compacted ")
+        elif ending == "switched-off":
+            assert alter(broker.client(), TOPIC, "table", {"cleanup.policy": "delete"})[0] == 0
+            broker.restart()
+        broker.stop()
+        broker.turn_back("behind")
+        broker.lose_disk()
+        assert "compaction may have removed the values of table-0" in broker.restore(code=1).errors
+        if ending == "stopped":  # the restored broker has to finish the round
+            broker.come_back("--partial-transactions")
+            assert alter(broker.client(), BROKER, "", RESUMED_CLEANUP)[0] == 0
+            wait_for(lambda broker=broker: values_of_key(broker) == [b"newer"], "the rest of the compaction")
+            broker.kill()
+
+
+def test_missing_records_show_a_compaction_that_the_backup_does_not_name():
+    for case in "whole-batch", "part-of-batch", "before-gap":
+        broker = table_broker(case, shares_batch=case == "part-of-batch")
         if case == "before-gap":
             leave_gap(broker)
-        if case == "second-round":
-            compact_table_once(broker)
         commit_new_value(broker)
-        checkpoint = Path(broker.dir, CLEANER_CHECKPOINT).read_text() if case == "second-round" else EMPTY_CHECKPOINT
         roll_table(broker)
-        if case == "before-gap":  # one round then merges the old value's segment with the gap's
-            assert alter(broker.client(), TOPIC, "table", {"min.compaction.lag.ms": "0", "internal.segment.bytes": "100000"})[0] == 0
-            assert alter(broker.client(), BROKER, "", {"penstock.log.cleanup.paused": "false"})[0] == 0
-        wait_for(lambda broker=broker: b"old" not in read_committed(broker.client(), "table"), "the compaction")
-        if case == "finished":
-            broker.logged_lines(" log.compacted ")
-            broker.stop()
-        else:
-            back_up_with_checkpoint(broker, checkpoint)
+        assert alter(broker.client(), TOPIC, "table", {"internal.segment.bytes": "100000"})[0] == 0  # merges the gap's segment too
+        assert alter(broker.client(), BROKER, "", RESUMED_CLEANUP)[0] == 0
+        compact_old_value(broker)
+        back_up_without_cleaned_offsets(broker)
         broker.turn_back("behind")
         broker.lose_disk()
         assert "compaction may have removed the values of table-0" in broker.restore(code=1).errors
         assert not broker.come_back("--partial-transactions").lines[-1]["hasWholeTransactions"]
-        assert b"new" in read_committed(broker.client(), "table")
+        assert values_of_key(broker) == [b"new"]
         broker.kill()
 
 
-def test_a_commit_that_compaction_cannot_have_used_is_undone():
-    compacted, intact, restored = table_broker("active"), table_broker("intact", NEVER_CLEANED), table_broker("gap", NEVER_CLEANED)
-    compact_table_once(compacted)
-    leave_gap(restored)
-    for broker in compacted, intact, restored:
+def test_a_commit_that_compaction_has_not_used_is_undone():
+    for case in "compacted", "active", "gap":
+        broker = table_broker("unused-" + case)
+        (leave_gap if case == "gap" else compact_table_once)(broker)
         commit_new_value(broker)
-        if broker is not compacted:
+        if case == "active":
+            back_up_without_cleaned_offsets(broker)
+        else:
             roll_table(broker)
-        back_up_with_checkpoint(broker, EMPTY_CHECKPOINT)
+            broker.stop()
         broker.turn_back("behind")
-        assert broker.come_back().lines[-1]["undoneCommits"] == 1
-        assert [value for value in read_committed(broker.client(), "table") if value in (b"old", b"new")] == [b"old"]
+        assert broker.come_back().lines[-1]["undoneCommits"] == 1 and values_of_key(broker) == [b"old"]
         broker.kill()
 
 
@@ -287,7 +320,7 @@ def test_commits_whose_decisions_compaction_has_removed_are_undone():
     broker = count_around_a_round("decisions", True, *EAGER_CLEANER).start()
     assert alter(broker.client(), TOPIC, "__transaction_state", {"max.compaction.lag.ms": "1"})[0] == 0
     broker.logged_lines(" log.compacted ")
-    back_up_with_checkpoint(broker, EMPTY_CHECKPOINT)
+    back_up_without_cleaned_offsets(broker)
     broker.turn_back("output")
     assert broker.come_back().lines[-1]["hasWholeTransactions"] and agreed_count(broker) <= 3
     broker.kill()
@@ -342,6 +375,7 @@ BackedUpBroker.keeps_gaps = True
 run(test_a_counter_survives_kills, test_a_decided_transaction_gets_its_missing_markers, test_an_older_client_gets_its_marker_too,
     test_the_commits_that_one_partition_lacks_are_undone_in_all, test_a_commit_whose_marker_came_just_after_a_round_is_undone,
     test_undone_commits_in_uploaded_segments_stay_undone, test_a_commit_that_only_an_object_shows_in_part_is_undone,
-    test_a_commit_on_which_compaction_has_relied_stops_the_restore, test_a_commit_that_compaction_cannot_have_used_is_undone,
+    test_a_commit_on_which_compaction_has_relied_stops_the_restore, test_a_commit_that_compaction_has_not_used_is_undone,
+    test_missing_records_show_a_compaction_that_the_backup_does_not_name,
     test_commits_whose_decisions_compaction_has_removed_are_undone, test_a_commit_long_before_a_round_gets_its_missing_marker,
     test_undoing_hours_of_commits_needs_consent, test_deleted_input_of_undone_commits_is_reported, test_an_undone_commit_repairs_no_original_log)

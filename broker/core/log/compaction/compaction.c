@@ -2,6 +2,7 @@
 
 #include "broker/core/log/compaction/batch_filter.h"
 #include "broker/core/log/damage.h"
+#include "broker/core/log/files/cleaned_offset.h"
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/segment_reader.h"
 #include "broker/core/log/log_internal.h"
@@ -105,7 +106,7 @@ void log_measure_dirty_range(struct log *log, struct log_dirty_range *ret)
     unsigned truncations = log->truncations;
     struct log_offsets offsets = log_offsets(log);
     struct log_config config = log_config_of(log);
-    struct log_dirty_range range = {.first_dirty = log->cleaned_offset, .truncations = truncations};
+    struct log_dirty_range range = {.first_dirty = log->first_dirty, .truncations = truncations};
     unsigned last;
 
     if (range.first_dirty < offsets.start || range.first_dirty > offsets.end)
@@ -169,6 +170,11 @@ bool log_holds_history(const struct log *log)
 void log_set_all_in_sync(struct log *log, bool all_in_sync)
 {
     atomic_store(&log->all_in_sync, all_in_sync);
+}
+
+int64_t log_first_dirty(const struct log *log)
+{
+    return log->first_dirty;
 }
 
 int64_t log_cleaned_offset(const struct log *log)
@@ -458,6 +464,23 @@ static int64_t group_bytes(struct segment *const *sources, unsigned count)
     return bytes;
 }
 
+/* A round may be interrupted after any swap. Backups, repairs and truncations must know even then that the
+ * records below its end have replaced others. */
+static enum pst_status raise_cleaned_offset(const struct compaction_round *round)
+{
+    struct log *log = round->log;
+    enum pst_status status;
+
+    if (log->cleaned_offset >= round->end)
+        return PST_OK;
+    status = cleaned_offset_save(log->env.files, log->path, round->end);
+    pthread_mutex_lock(&log->append_lock);
+    if (status == PST_OK && log->truncations == round->range->truncations) /* otherwise the swap is refused */
+        atomic_store(&log->cleaned_offset, round->end);
+    pthread_mutex_unlock(&log->append_lock);
+    return status;
+}
+
 static enum pst_status clean_group(struct compaction_round *round, struct segment **sources, unsigned count)
 {
     struct log *log = round->log;
@@ -472,6 +495,8 @@ static enum pst_status clean_group(struct compaction_round *round, struct segmen
         status = clean_segment(round, sources[i], i + 1 == count, cleaned);
     if (status == PST_OK)
         status = finish_segment(round, cleaned, sources[count - 1]);
+    if (status == PST_OK)
+        status = raise_cleaned_offset(round);
     if (status == PST_OK) {
         round->result->segments_before += count;
         round->result->segments_after++;
@@ -641,7 +666,7 @@ enum pst_status log_compact(struct log *log, const struct log_dirty_range *range
         status != PST_OFFLINE) /* the round may have read truncated records */
         status = PST_AGAIN;
     if (status == PST_OK)
-        atomic_store(&log->cleaned_offset, round.end);
+        atomic_store(&log->first_dirty, round.end);
     pthread_mutex_unlock(&log->append_lock);
     batch_filter_free(round.filter);
     cleaned_txns_free(round.txns);

@@ -57,7 +57,7 @@ struct compaction_result {
 };
 
 /* Runs one round. Results:
- * - PST_OK: everything below the new log_cleaned_offset() is compacted
+ * - PST_OK: everything below the new log_first_dirty() is compacted
  * - PST_AGAIN: abandoned, because segments were deleted or truncated, the settings no longer allow
  *   compaction, or the log is closing
  * - PST_NOSPACE, PST_NOMEM, PST_DENIED: nothing is lost; retry later
@@ -73,7 +73,10 @@ MUST_CHECK enum pst_status log_compact(struct log *log, const struct log_dirty_r
  * Any thread. */
 void log_set_all_in_sync(struct log *log, bool all_in_sync);
 
-/* Returns where the last round ended, or -1 if the log was never compacted. */
+/* Returns where the last finished round ended, or -1 if there was none. All earlier records are compacted. */
+int64_t log_first_dirty(const struct log *log);
+/* Returns the offset below which compaction may have removed records, or used them to remove others; -1 if it
+ * has removed none. During a round and after an unfinished one, it is higher than log_first_dirty. */
 int64_t log_cleaned_offset(const struct log *log);
 /* Makes the current and any later round end soon with PST_AGAIN. Call it before closing or deleting the
  * log. */

@@ -48,6 +48,7 @@ static enum pst_status note_name(struct segment_listing *listing, size_t *capaci
 
     listing->left_over |= listing_unfinished_ending(name)[0] != '\0';
     listing->has_remote_checkpoint |= strcmp(name, REMOTE_CHECKPOINT_FILE) == 0;
+    listing->has_cleaned_offset |= strcmp(name, CLEANED_OFFSET_FILE) == 0;
     listing->has_unknown_end |= strcmp(name, UNKNOWN_END_FILE) == 0;
     if (strcmp(suffix, ".snapshot") == 0) {
         listing->has_snapshots = true;

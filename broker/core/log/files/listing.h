@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #define REMOTE_CHECKPOINT_FILE "remote-log-checkpoint"
+#define CLEANED_OFFSET_FILE    "cleaned-offset" /* see cleaned_offset.h */
 #define DELETED_FILE_SUFFIX    ".deleted"
 #define KEY_INDEX_SUFFIX       ".keyindex"
 #define SUMMARY_FILE           ".summaries.deleted"
@@ -26,6 +27,7 @@ struct segment_listing {
     bool left_over;       /* a deletion, compaction or write was interrupted */
     bool has_unknown_end; /* the folder has UNKNOWN_END_FILE */
     bool has_remote_checkpoint;
+    bool has_cleaned_offset;
     bool has_snapshots;           /* there are producer snapshots */
     int64_t last_snapshot_offset; /* 0 if there are none */
 };

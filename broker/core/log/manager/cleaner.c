@@ -372,8 +372,8 @@ static bool compact(struct cleaner *cleaner, struct manager_log *entry, const st
         LOG_INFO("log.compacted",
                  "path=%s offset=%" PRId64 " read_bytes=%" PRIu64 " kept_bytes=%" PRIu64 " segments=%" PRId64
                  " now=%" PRId64,
-                 log_path(entry->log), log_cleaned_offset(entry->log), result.bytes_read,
-                 result.bytes_written, result.segments_before, result.segments_after);
+                 log_path(entry->log), log_first_dirty(entry->log), result.bytes_read, result.bytes_written,
+                 result.segments_before, result.segments_after);
         entry->round_end = range->end;
         cleaner->read_bytes += result.bytes_read;
         cleaner->written_bytes += result.bytes_written;
@@ -461,7 +461,7 @@ static void run_cleaner(struct worker_job *job)
 int64_t cleaner_dirty_bytes(struct log_manager *manager, struct manager_log *entry)
 {
     struct log *log = entry->log;
-    int64_t from = log_cleaned_offset(log), declined_end = entry->declined_end, bytes;
+    int64_t from = log_first_dirty(log), declined_end = entry->declined_end, bytes;
     bool has_failed;
 
     if (manager->cleaner == NULL || !log_is_compacted(log) || log_config_of(log).cleanup_paused ||

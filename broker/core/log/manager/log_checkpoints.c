@@ -28,7 +28,7 @@ static int64_t offset_to_checkpoint(struct log *log, enum checkpoint_kind kind)
     case CHECKPOINT_START_OFFSET:
         return offsets.local_start > 0 ? offsets.local_start : -1;
     case CHECKPOINT_CLEANED_OFFSET:
-        return log_cleaned_offset(log);
+        return log_first_dirty(log);
     }
     return -1;
 }

@@ -471,7 +471,7 @@ static enum pst_status open_copy(struct log_move *move, const struct uuid *topic
                                   .clean = true,
                                   .recovery_point = offsets.end,
                                   .log_start_checkpoint = offsets.local_start,
-                                  .cleaner_checkpoint = log_cleaned_offset(move->log),
+                                  .cleaner_checkpoint = log_first_dirty(move->log),
                                   .leader_epoch = leader_epoch};
     enum pst_status status = folder_each(move->old_path, copy_rest, move);
 

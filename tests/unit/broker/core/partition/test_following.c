@@ -95,7 +95,7 @@ static void open_replica(int node, int64_t high_watermark, int64_t cleaned)
 /* The broker starts again, with this high watermark in its checkpoint. */
 static void restart(int node, int64_t high_watermark)
 {
-    int64_t cleaned = log_cleaned_offset(logs[node].log);
+    int64_t cleaned = log_first_dirty(logs[node].log);
 
     partition_unref(partitions[node]);
     log_fixture_close(&logs[node]);
@@ -1202,19 +1202,34 @@ static void a_missed_commit_marker_leaves_no_open_transaction(void **state)
     assert_string_equal(value_of(B, "alice"), "second");
 }
 
-static void a_truncation_of_compacted_records_copies_the_log_again(void **state)
+static void truncate_compacted_records(bool loses_checkpoint)
 {
-    (void)state;
     put("alice", "first");
     put("bob", "1");
     catch_up();
     assign(A, false);
     put("alice", "second");
     compact_leader_for(0);
+    if (loses_checkpoint) {
+        logs[A].log->first_dirty = -1;
+        restart(A, log_offsets(logs[A].log).high_watermark);
+    }
     elect_uncleanly(B);
     catch_up();
     assert_string_equal(value_of(A, "alice"), "first");
     assert_true(set_aside_committed_bytes(dirs[A]) > 0);
+}
+
+static void a_truncation_of_compacted_records_copies_the_log_again(void **state)
+{
+    (void)state;
+    truncate_compacted_records(false);
+}
+
+static void a_compaction_without_its_checkpoint_counts_too(void **state)
+{
+    (void)state;
+    truncate_compacted_records(true);
 }
 
 /* The follower adopts a start within its only segment. */
@@ -1537,6 +1552,7 @@ int main(void)
         COMPACTED(a_missed_abort_marker_leaves_no_open_transaction),
         COMPACTED(a_missed_commit_marker_leaves_no_open_transaction),
         COMPACTED(a_truncation_of_compacted_records_copies_the_log_again),
+        COMPACTED(a_compaction_without_its_checkpoint_counts_too),
     };
 
     logger_set_level(LOGGER_ERROR);

@@ -6,6 +6,7 @@
 #include "broker/core/log/compaction/compaction.h"
 #include "tests/harness/c/manual_clock.h"
 
+#include "broker/core/log/files/listing.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/swap.h"
 #include "protocol/record_batch_builder.h"
@@ -214,7 +215,7 @@ static void of_every_key_the_newest_record_stays_where_it_was(void **state)
         roll(&fixture);
         put_from(&fixture, NULL, codec, "a=9 c=9"); /* the active segment is never compacted */
         compact(&fixture);
-        assert_int_equal(log_cleaned_offset(fixture.log), 7);
+        assert_int_equal(log_first_dirty(fixture.log), 7);
         for (int restart = 0; restart < 3; restart++) {
             expect(&fixture, "2:c=1 3:a=2 4:d= 6:b=3 7:a=9 8:c=9 ");
             assert_int_equal(fixture.log->segment_count, 2);
@@ -369,14 +370,67 @@ static void keys_that_do_not_fit_the_memory_wait_for_the_next_round(void **state
     put(&fixture, "a=4 b=3");
     roll(&fixture);
     assert_int_equal(compact_with(&fixture, &small), PST_OK);
-    assert_int_equal(log_cleaned_offset(fixture.log), 5);
+    assert_int_equal(log_first_dirty(fixture.log), 5);
     expect(&fixture, "3:b=2 4:c=1 5:a=3 6:d=1 7:a=4 8:b=3 ");
     assert_int_equal(compact_with(&fixture, &small), PST_OK);
-    assert_int_equal(log_cleaned_offset(fixture.log), 9);
+    assert_int_equal(log_first_dirty(fixture.log), 9);
     expect(&fixture, "4:c=1 6:d=1 7:a=4 8:b=3 ");
     put(&fixture, "a=1 b=1 c=1 d=1");
     roll(&fixture);
     assert_int_equal(compact_with(&fixture, &small), PST_FULL);
+    log_fixture_free(&fixture);
+}
+
+static void stop_after_first_swap(void *arg, uint64_t bytes)
+{
+    struct log *log = arg;
+
+    (void)bytes;
+    if (log->segments[0]->size_bytes < log->segments[1]->size_bytes)
+        log_stop_compaction(log);
+}
+
+static void expect_offsets_after_reopening(struct log_fixture *fixture, int64_t cleaned_offset)
+{
+    log_fixture_close(fixture);
+    log_fixture_open(fixture, true, 0);
+    assert_int_equal(log_first_dirty(fixture->log), 0); /* the fixture's checkpoint */
+    assert_int_equal(log_cleaned_offset(fixture->log), cleaned_offset);
+}
+
+static void an_unfinished_round_shows_which_records_it_has_used(void **state)
+{
+    static const char *const batches[] = {"a=1 b=1", "c=1 d=1", "a=2 c=2"};
+    struct compaction_settings stopping = usual;
+    struct log_fixture fixture;
+
+    (void)state;
+    begin(&fixture);
+    for (size_t i = 0; i < sizeof batches / sizeof batches[0]; i++) {
+        put(&fixture, batches[i]);
+        roll(&fixture);
+    }
+    fixture.config.segment_bytes = fixture.log->segments[0]->size_bytes; /* nothing is merged */
+    log_set_config(fixture.log, &fixture.config);
+    stopping.used_disk = stop_after_first_swap;
+    stopping.arg = fixture.log;
+    assert_int_equal(compact_with(&fixture, &stopping), PST_AGAIN);
+    assert_int_equal(log_cleaned_offset(fixture.log), 6);
+    put(&fixture, "e=1");
+    roll(&fixture);
+    expect_offsets_after_reopening(&fixture, 6);
+    expect(&fixture, "1:b=1 2:c=1 3:d=1 4:a=2 5:c=2 6:e=1 ");
+
+    log_fixture_close(&fixture);
+    file_put(path_in(fixture.path, CLEANED_OFFSET_FILE), "?", 1);
+    log_fixture_open(&fixture, true, 0);
+    assert_int_equal(log_cleaned_offset(fixture.log), 7); /* all closed segments */
+    assert_int_equal(compact_with(&fixture, &usual), PST_OK);
+    expect(&fixture, "1:b=1 3:d=1 4:a=2 5:c=2 6:e=1 ");
+
+    assert_int_equal(log_truncate(fixture.log, 4), PST_OK);
+    assert_in_range(log_cleaned_offset(fixture.log), 2, 4);
+    expect_offsets_after_reopening(&fixture, log_cleaned_offset(fixture.log));
     log_fixture_free(&fixture);
 }
 
@@ -550,6 +604,7 @@ static void a_swap_that_could_not_begin_leaves_nothing(void **state)
     fixture.log->env.files = &files;
     assert_int_equal(compact_with(&fixture, &usual), PST_NOSPACE);
     fixture.log->env.files = &failing_files;
+    assert_int_equal(unlink(path_in(fixture.path, CLEANED_OFFSET_FILE)), 0);
     assert_int_equal(dir_entry_count(fixture.path), count);
     log_fixture_free(&fixture);
 }
@@ -721,6 +776,7 @@ int main(void)
         cmocka_unit_test(an_open_transaction_is_never_passed),
         cmocka_unit_test(an_active_producer_keeps_its_last_batch_if_empty),
         cmocka_unit_test(keys_that_do_not_fit_the_memory_wait_for_the_next_round),
+        cmocka_unit_test(an_unfinished_round_shows_which_records_it_has_used),
         cmocka_unit_test(the_lags_and_the_ratio_decide_when),
         cmocka_unit_test(a_slice_in_flight_keeps_the_old_segment),
         cmocka_unit_test(segments_deleted_meanwhile_do_not_come_back),

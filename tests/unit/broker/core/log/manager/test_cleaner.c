@@ -87,13 +87,13 @@ static void compacted_offsets_are_remembered(void **state)
     fill(&fixture, other, 5);
     size = log_size_bytes(log);
     clean(&fixture, manager);
-    assert_int_equal(log_cleaned_offset(log), 9); /* all but the active segment */
-    assert_int_equal(log_cleaned_offset(other), 4);
+    assert_int_equal(log_first_dirty(log), 9); /* all but the active segment */
+    assert_int_equal(log_first_dirty(other), 4);
     assert_int_equal(log_size_bytes(log), size / 5);
     assert_int_equal(log_manager_close(manager), PST_OK);
     manager = start(&fixture, 1e300);
     log = open_log(&fixture, manager, "a");
-    assert_int_equal(log_cleaned_offset(log), 9);
+    assert_int_equal(log_first_dirty(log), 9);
     assert_int_equal(log_manager_close(manager), PST_OK);
     log_fixture_free(&fixture);
 }
@@ -127,7 +127,7 @@ static void a_log_that_cannot_be_compacted_does_not_stop_the_others(void **state
     entry = hashmap_get(manager->logs, STR_LITERAL("bad-0"));
     assert_true(entry->uncleanable);
     assert_false(log_is_offline(bad));
-    assert_int_equal(log_cleaned_offset(log), 4);
+    assert_int_equal(log_first_dirty(log), 4);
     assert_true(cleaner_count(manager, &counts));
     assert_int_equal(counts.failed, 1);
     assert_int_equal(counts.waiting, 0);
@@ -189,14 +189,14 @@ static void a_failing_log_backs_off_while_the_others_are_compacted(void **state)
     fill(&fixture, bad, 5);
     is_bad_refused = true;
     clean(&fixture, manager);
-    assert_int_equal(log_cleaned_offset(log), 9);
+    assert_int_equal(log_first_dirty(log), 9);
     assert_int_equal(count_failed(manager), 1);
     for (int second = 1; second < 15; second++)
         clean(&fixture, manager);
     assert_int_equal(refused_rounds, 4); /* after 0, 1, 3 and 7 seconds */
     is_bad_refused = false;
     clean(&fixture, manager);
-    assert_int_equal(log_cleaned_offset(bad), 4);
+    assert_int_equal(log_first_dirty(bad), 4);
     assert_int_equal(count_failed(manager), 0);
 
     fill(&fixture, bad, 5);
@@ -230,7 +230,7 @@ static void the_keys_stay_within_the_memory_budget(void **state)
     claimed_while_writing = 0;
     clean(&fixture, manager);
     assert_in_range(claimed_while_writing, 1, 15100);
-    assert_true(log_cleaned_offset(log) >= 2800); /* although the dirty ratio fell below its minimum */
+    assert_true(log_first_dirty(log) >= 2800); /* although the dirty ratio fell below its minimum */
     assert_int_equal(memory_budget_used(), 0);
     memory_budget_set(usual_budget);
     assert_int_equal(log_manager_close(manager), PST_OK);

@@ -210,13 +210,13 @@ static void a_large_table_is_not_rewritten_for_a_few_values(void **state)
     for (int i = 0; i < 20; i++)
         append_batch(table, (struct batch_spec){.value_bytes = RECORD_BYTES, .first_key = 1 + i});
     limit_to(33);
-    assert_int_equal(log_cleaned_offset(table), 20);
+    assert_int_equal(log_first_dirty(table), 20);
     append_records(table, 2);
     pass_seconds(5);
-    assert_int_equal(log_cleaned_offset(table), 20);
+    assert_int_equal(log_first_dirty(table), 20);
     append_records(table, 1);
     pass_seconds(5);
-    assert_int_equal(log_cleaned_offset(table), 23);
+    assert_int_equal(log_first_dirty(table), 23);
 }
 
 static void a_table_rolls_at_the_limits_size(void **state)
