@@ -68,7 +68,9 @@ static void put_offsets(struct buf *to, struct log *log)
     put_offset(to, "watermark", offsets.high_watermark, "readable", offsets.readable_end);
     put_offset(to, "stable", offsets.last_stable, "watermark", offsets.high_watermark);
     put_offset(to, "reached", log_reached_offset(log), "end", offsets.end);
-    put_offset(to, "cleaned", log->cleaned_offset, "none", -1);
+    put_offset(to, "cleaned", log->first_dirty, "none", -1);
+    if (log->cleaned_offset != log->first_dirty)
+        buf_printf(to, " partly_cleaned=%" PRId64, log->cleaned_offset);
     put_offset(to, "tiered", log->remote.tiered_end, "none", -1);
     put_offset(to, "deletable", log->remote.deletable_end, "none", -1);
     buf_printf(to, " kept=%" PRId64 "@%" PRId64 " short=%d damaged=%d", kept_bytes, kept_end,
