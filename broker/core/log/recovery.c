@@ -916,15 +916,20 @@ static enum pst_status begin_empty_log(struct log *log, int64_t offset)
     return status;
 }
 
-/* Fits the offsets, the leader epochs and the snapshots to the end that the scan has found. */
-/* Compaction never reaches into the active segment. */
+/* Compaction never reaches into the active segment, so a higher offset is outdated or damaged. If the file
+ * kept it, each start would count more segments as compacted. */
 static int64_t saved_cleaned_offset(const struct scan *scan)
 {
-    if (!scan->listing.has_cleaned_offset)
-        return -1;
-    return min_i64(cleaned_offset_load(scan->log->path), log_active(scan->log)->base_offset);
+    struct log *log = scan->log;
+    int64_t saved = scan->listing.has_cleaned_offset ? cleaned_offset_load(log->path) : -1;
+    int64_t highest = log_active(log)->base_offset;
+
+    if (saved > highest && log->dir != NULL)
+        (void)!cleaned_offset_save(log->env.files, log->path, highest);
+    return min_i64(saved, highest);
 }
 
+/* Fits the offsets, the leader epochs and the snapshots to the end that the scan has found. */
 static enum pst_status adopt_scanned_end(struct scan *scan)
 {
     struct log *log = scan->log;

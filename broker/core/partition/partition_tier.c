@@ -198,7 +198,7 @@ int64_t partition_end_at_cut(struct partition *partition, uint64_t cut)
     return end;
 }
 
-int64_t partition_cleaned_offset(struct partition *partition)
+static int64_t offset_of_pinned_log(struct partition *partition, int64_t (*offset_of)(const struct log *log))
 {
     unsigned pin;
     struct log *log = partition_pin_log(partition, &pin);
@@ -206,9 +206,19 @@ int64_t partition_cleaned_offset(struct partition *partition)
 
     if (log == NULL)
         return -1;
-    offset = log_cleaned_offset(log);
+    offset = offset_of(log);
     partition_unpin_log(partition, pin);
     return offset;
+}
+
+int64_t partition_first_dirty(struct partition *partition)
+{
+    return offset_of_pinned_log(partition, log_first_dirty);
+}
+
+int64_t partition_cleaned_offset(struct partition *partition)
+{
+    return offset_of_pinned_log(partition, log_cleaned_offset);
 }
 
 enum pst_status partition_mark_unsaved(struct partition *partition, struct log_manager *logs,

@@ -35,6 +35,7 @@ int64_t partition_local_retention_end(struct partition *partition, int64_t limit
 MUST_CHECK enum pst_status partition_capture(struct partition *partition, int64_t from_offset, uint64_t cut,
                                              struct log_capture *ret);
 int64_t partition_end_at_cut(struct partition *partition, uint64_t cut); /* -1 without a log */
+int64_t partition_first_dirty(struct partition *partition);    /* as log_first_dirty; -1 without a log */
 int64_t partition_cleaned_offset(struct partition *partition); /* as log_cleaned_offset; -1 without a log */
 /* Writes TRASH_UNSAVED_FILE into the folder of a partition whose topic is being deleted, and calls
  * log_manager_mark_deleted. Returns PST_OFFLINE if the disk hangs, or the disk's error. Control thread. */

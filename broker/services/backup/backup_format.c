@@ -293,7 +293,7 @@ void copy_list_encode(const struct copy_list *list, struct buf *to)
     put_backup_number(to, list->end_offset);
     put_backup_number(to, list->local_start);
     put_backup_number(to, list->start_offset);
-    put_backup_number(to, list->cleaned_offset);
+    put_backup_number(to, list->first_dirty);
     put_backup_number(to, list->last_epoch);
     put_backup_number(to, list->first_base);
     put_backup_number(to, list->last_base);
@@ -370,7 +370,7 @@ enum pst_status copy_list_decode(struct str bytes, struct copy_list *ret)
     ret->end_offset = read_natural(&reader);
     ret->local_start = backup_read_number(&reader, 0, ret->end_offset);
     ret->start_offset = backup_read_number(&reader, 0, ret->local_start);
-    ret->cleaned_offset = backup_read_number(&reader, -1, ret->end_offset);
+    ret->cleaned_offset = ret->first_dirty = backup_read_number(&reader, -1, ret->end_offset);
     ret->last_epoch = (int32_t)backup_read_number(&reader, -1, INT32_MAX);
     ret->first_base = backup_read_number(&reader, 0, ret->local_start);
     ret->last_base = backup_read_number(&reader, ret->first_base, ret->end_offset);

@@ -136,9 +136,11 @@ struct copy_list {
     int64_t start_offset;   /* of the whole log */
     int64_t local_start;    /* the records from start_offset up to here are in the partition's objects */
     int64_t end_offset;     /* the high watermark; transactions may be open there */
-    int64_t cleaned_offset; /* as log_cleaned_offset; in copies of 1.0.0 and earlier, as log_first_dirty */
-    int32_t last_epoch;     /* of the last record; -1: unknown */
-    int64_t first_base;     /* the base offsets of the first and the last segment, which may have no parts */
+    int64_t first_dirty;    /* as log_first_dirty */
+    int64_t cleaned_offset; /* as log_cleaned_offset, or first_dirty if the copy does not name it */
+    bool names_cleaned_offset;
+    int32_t last_epoch; /* of the last record; -1: unknown */
+    int64_t first_base; /* the base offsets of the first and the last segment, which may have no parts */
     int64_t last_base;
     struct str epochs;        /* the text of leader-epoch-checkpoint */
     int64_t producers_offset; /* of the producer snapshot, at most last_base; -1: there is none */

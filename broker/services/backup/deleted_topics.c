@@ -40,8 +40,8 @@
 
 #define IN_USE_WAIT_US   30000000 /* a reader that hangs must not stop the backup of the other topics */
 
-/* A mark has the log's cleaned offset, the deletion's offset in the metadata, in the topic's last folder then
- * a snapshot of the topic's metadata, and a CRC-32C. A power cut may leave the other marks empty. */
+/* A mark has the log's first dirty offset, the deletion's offset in the metadata, in the topic's last folder
+ * then a snapshot of the topic's metadata, and a CRC-32C. A power cut may leave the other marks empty. */
 #define MARK_FRAME_BYTES (2 * sizeof(int64_t) + sizeof(uint32_t))
 
 static void report_unsaved(const char *path, const char *reason, const char *effect)
@@ -63,7 +63,7 @@ static void mark_deleted_partition(const struct backup_writer *writer, struct pa
     struct buf mark;
 
     buf_init(&mark, BACKUP_OBJECT_BYTES_MAX);
-    buf_put_be64(&mark, (uint64_t)partition_cleaned_offset(partition));
+    buf_put_be64(&mark, (uint64_t)partition_first_dirty(partition));
     buf_put_be64(&mark, (uint64_t)writer->deleted_offset);
     if (image != NULL)
         status = metadata_export_topic(image, metadata_topic_find_by_id(image, &partition->topic_id), &mark);
@@ -240,24 +240,24 @@ struct topic_remainder {
     struct packer packer;
 };
 
-/* Returns the log's cleaned offset, and takes the topic's metadata if the mark has it. */
+/* Returns the log's first dirty offset, and takes the topic's metadata if the mark has it. */
 static int64_t read_unsaved_mark(const char *path, struct bucket_manifest *manifest)
 {
-    int64_t cleaned_offset = -1;
+    int64_t first_dirty = -1;
     size_t length;
     char *mark;
 
     if (text_file_load(path, TRASH_UNSAVED_FILE, BACKUP_OBJECT_BYTES_MAX, &mark, &length, NULL) != PST_OK)
         return -1;
     if (length >= MARK_FRAME_BYTES && backup_content_is_intact(str_of_bytes(mark, length))) {
-        cleaned_offset = (int64_t)load_be64(mark);
+        first_dirty = (int64_t)load_be64(mark);
         if (manifest->metadata.length == 0 && length > MARK_FRAME_BYTES) {
             manifest->metadata_offset = (int64_t)load_be64(mark + sizeof(int64_t));
             buf_append(&manifest->metadata, mark + 2 * sizeof(int64_t), length - MARK_FRAME_BYTES);
         }
     }
     free(mark);
-    return cleaned_offset;
+    return first_dirty;
 }
 
 static enum pst_status capture_unsaved_log(struct topic_remainder *remainder,

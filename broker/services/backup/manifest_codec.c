@@ -4,6 +4,7 @@
 
 #include "common/array.h"
 #include "common/crc32c.h"
+#include "common/minmax.h"
 #include "protocol/wire.h"
 
 #include <zstd.h>
@@ -16,6 +17,7 @@
 #define MANIFEST_WINDOW_LOG 30        /* zstd lowers it to what the content and its base need */
 #define FAR_BASE_BYTES      (1 << 18) /* the ordinary search forgets the start of a larger base */
 #define TIME_OF_MANIFEST    (-2)      /* as a copy's time, so that an idle log's bytes stay the same */
+#define CLEANED_OFFSET_BIAS 2
 
 enum { ENTRY_HAS_COPY = 1, ENTRY_HAS_PENDING = 2 };
 
@@ -86,11 +88,14 @@ static void put_manifest_object(struct buf *to, const struct tier_object *object
     put_field(to, object->last_crc);
 }
 
+/* A list's own time is not used in a manifest, and release 1.0.0 must still read manifests. So that field has
+ * the cleaned offset. It is raised by CLEANED_OFFSET_BIAS, because 1.0.0 and earlier releases write 0 there.
+ */
 static void put_packed_list(struct buf *to, struct copy_list copy)
 {
     struct buf list;
 
-    copy.time_ms = 0;
+    copy.time_ms = copy.names_cleaned_offset ? copy.cleaned_offset + CLEANED_OFFSET_BIAS : 0;
     copy_list_encode(&copy, &list);
     put_sized_text(to, buf_view(&list));
     if (list.status != PST_OK)
@@ -255,6 +260,11 @@ static void read_packed_list(struct wire_reader *reader, struct copy_list *ret)
 
     if (status != PST_OK)
         wire_fail(reader, status);
+    ret->names_cleaned_offset = status == PST_OK && ret->time_ms > 0;
+    if (ret->names_cleaned_offset)
+        ret->cleaned_offset =
+            clamp_i64(ret->time_ms - CLEANED_OFFSET_BIAS, ret->first_dirty, ret->end_offset);
+    ret->time_ms = 0;
     for (size_t i = 0; i < ret->part_count; i++) {
         struct copy_part *part = &ret->parts[i];
 

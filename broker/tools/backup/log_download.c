@@ -2,6 +2,7 @@
  * and replays the last one. */
 #include "broker/tools/backup/log_download.h"
 
+#include "broker/core/log/files/cleaned_offset.h"
 #include "broker/core/log/files/manifest.h"
 #include "broker/core/log/files/producer_state.h"
 #include "broker/core/log/files/segment_reader.h"
@@ -494,6 +495,8 @@ static enum pst_status write_downloaded_state(void *arg, size_t index, struct st
     if (status == PST_OK && producers_offset >= 0)
         status = producer_snapshot_write(&posix_files, folder, producers_offset,
                                          is_copy ? copy->producers : buf_view(&history->tail.snapshot));
+    if (status == PST_OK && is_copy && copy->cleaned_offset > copy->first_dirty)
+        status = cleaned_offset_save(&posix_files, folder, copy->cleaned_offset);
     if (status == PST_OK)
         status = write_log_manifest(download, last, folder);
     return explain_local_write(folder, status, error);

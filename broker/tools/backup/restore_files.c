@@ -1,8 +1,8 @@
 #include "broker/tools/backup/restore_files.h"
 
+#include "broker/core/log/compaction/compaction.h"
 #include "broker/core/log/damage.h"
 #include "broker/core/log/files/checkpoint.h"
-#include "broker/core/log/files/cleaned_offset.h"
 #include "broker/core/log/files/restore_marks.h"
 #include "broker/core/log/files/trash.h"
 #include "broker/core/log/lost_end.h"
@@ -360,9 +360,9 @@ static enum pst_status settle_restored_producers(const struct restore_writer *wr
     return status;
 }
 
-static int64_t restored_cleaned_offset(const struct partition_history *history)
+static int64_t restored_first_dirty(const struct partition_history *history)
 {
-    return history->source == HISTORY_FROM_COPY ? history->log.copy.cleaned_offset : -1;
+    return history->source == HISTORY_FROM_COPY ? history->log.copy.first_dirty : -1;
 }
 
 static enum pst_status fit_restored_state(struct restore_writer *writer,
@@ -376,7 +376,7 @@ static enum pst_status fit_restored_state(struct restore_writer *writer,
     if (internal_topic_named(str_of(topic)) == INTERNAL_SHARE_STATE)
         return restored_groups_fit_shares(&writer->groups, log);
     if (internal_topic_named(str_of(topic)) == INTERNAL_GROUPS)
-        return restored_groups_fit_offsets(&writer->groups, log, restored_cleaned_offset(history),
+        return restored_groups_fit_offsets(&writer->groups, log, log_cleaned_offset(log->log),
                                            &history->undone);
     if (stage_of_history(writer, history) == STAGE_WAITING)
         return files->is_one_moment ? PST_OK : repeat_lost_deliveries(writer, history, log);
@@ -387,25 +387,15 @@ static enum pst_status fit_restored_state(struct restore_writer *writer,
         &files->next_schema_id);
 }
 
-/* A copy does not show whether its last compaction was finished, so the broker compacts the whole log again.
- * The first record replaces no other, and a checkpoint after it still shows that the log has been compacted.
- */
-static int64_t restored_first_dirty(const struct partition_history *history, const struct log *log)
-{
-    return min_i64(restored_cleaned_offset(history), log_offsets(log).local_start + 1);
-}
-
 static enum pst_status checkpoint_restored_log(const struct restore_writer *writer,
                                                const struct partition_history *history, const struct log *log)
 {
     struct log_offsets offsets = log_offsets(log);
     int64_t values[CHECKPOINT_COUNT] = {[RECOVERY_POINTS] = offsets.recovery_point,
                                         [LOG_STARTS] = offsets.local_start,
-                                        [CLEANED_OFFSETS] = restored_first_dirty(history, log)};
+                                        [CLEANED_OFFSETS] = restored_first_dirty(history)};
     enum pst_status status = PST_OK;
 
-    if (restored_cleaned_offset(history) >= 0)
-        status = cleaned_offset_save(&posix_files, log_path(log), restored_cleaned_offset(history));
     for (int i = 0; i < CHECKPOINT_COUNT && status == PST_OK; i++)
         if (values[i] >= 0)
             status = offset_checkpoint_add(writer->checkpoints[i], str_of(history->topic->name),
@@ -441,7 +431,7 @@ static enum pst_status open_restored_log(struct restore_writer *writer,
                                   .topic_id = history->topic->id,
                                   .is_being_restored = true,
                                   .log_start_checkpoint = -1,
-                                  .cleaner_checkpoint = restored_cleaned_offset(history),
+                                  .cleaner_checkpoint = restored_first_dirty(history),
                                   .leader_epoch = writer->files->leader_epoch};
     struct log_config config = offline_log_config;
     enum pst_status status, closed;

@@ -292,9 +292,9 @@ static enum pst_status scan_txn_marker(struct txn_scan *scan, struct txn_writer 
     return PST_OK;
 }
 
-/* Records can be missing above the cleaned offset if the replica has fetched a compacted log, or if release
- * 1.0.0 has made the copy during a compaction. That compaction may have used every closed segment. A gap that
- * ends in an unchanged gap marker comes from an earlier loss instead. */
+/* The cleaned offset may not explain a missing record: the replica may have fetched a compacted log, or the
+ * copy may not name that offset. Compaction may then have used every closed segment. A gap that ends in an
+ * unchanged gap marker comes from an earlier loss instead. */
 static void note_missing_records(struct txn_scan *scan, const struct record_batch_info *batch)
 {
     const struct copy_list *copy = &scan->history->log.copy;
@@ -412,7 +412,9 @@ static enum pst_status scan_partition_txns(void *arg, size_t index, struct store
     scan->reader = history_reader(scan->history, error);
     scan->reader.take = scan_txn_batches;
     scan->compacted_end = scan->history->log.copy.cleaned_offset;
-    scan->next_offset = max_i64(scan->history->log.copy.local_start, scan->compacted_end);
+    scan->next_offset = scan->history->log.copy.local_start;
+    if (scan->history->log.copy.names_cleaned_offset) /* it explains the missing records below it */
+        scan->next_offset = max_i64(scan->next_offset, scan->compacted_end);
     status = skip_old_objects(scan, &offset, error);
     if (status == PST_OK)
         status = entry_read(&scan->reader, offset, scan->history->end);

@@ -196,11 +196,10 @@ static bool download_to_scratch(struct recover *recover, const char *name, struc
     return logs_download(history->bucket, &(struct bucket_histories){.at = history, .count = 1},
                          bucket->scratch, takes_objects) &&
            data_dir_open(&recover->cli, bucket->scratch, DATA_READ_LIVE, &bucket->downloaded) &&
-           (!history->log.has_copy ||
-            recover_check(recover,
-                          data_dir_set_offset(&bucket->downloaded, DATA_CLEANED, name,
-                                              history->log.copy.cleaned_offset),
-                          bucket->scratch));
+           (!history->log.has_copy || recover_check(recover,
+                                                    data_dir_set_offset(&bucket->downloaded, DATA_CLEANED,
+                                                                        name, history->log.copy.first_dirty),
+                                                    bucket->scratch));
 }
 
 bool recover_download(struct recover *recover, const char *name, const struct uuid *topic_id, int64_t offset,

@@ -1,6 +1,7 @@
 """Restored transactions are whole, and groups agree with their output, also if the partitions end at different moments, as a cluster's do."""
 import contextlib
 import itertools
+import shutil
 import threading
 from pathlib import Path
 
@@ -15,6 +16,7 @@ from tests.harness.transactions import Producer, read_committed
 
 INPUT_RECORDS = 100000
 EAGER_CLEANER = ["log.cleaner.backoff.ms=20", "log.cleaner.dedupe.buffer.size=1048576"]
+SLOW_CLEANER = {"log.cleaner.io.max.bytes.per.second": "20000"}
 RESUMED_CLEANUP = {"penstock.log.cleanup.paused": "false", "log.cleaner.io.max.bytes.per.second": "1000000000"}
 
 
@@ -237,7 +239,7 @@ def commit_new_value(broker):
 
 
 def back_up_without_cleaned_offsets(broker):
-    """Backs up the compacted logs as a replica does that has fetched them, or as release 1.0.0 did during a compaction."""
+    """Backs up the compacted logs as a replica does that has fetched them."""
     broker.stop()
     for path in *Path(broker.dir).glob("*/cleaned-offset"), Path(broker.dir, "cleaner-offset-checkpoint"):
         path.unlink(missing_ok=True)
@@ -256,15 +258,13 @@ def values_of_key(broker):
 
 
 def test_a_commit_on_which_compaction_has_relied_stops_the_restore():
-    for ending in "finished", "stopped", "switched-off":
+    for ending in "finished", "stopped", "switched-off", "earlier-release":
         broker = table_broker(ending)
         compact_table_once(broker)
         commit_new_value(broker)
         roll_table(broker, 20)
-        assert broker.client().produce("table", keyed([b"newer"]))[0] == 0
-        roll_table(broker)
         if ending != "finished":
-            assert alter(broker.client(), BROKER, "", {"log.cleaner.io.max.bytes.per.second": "20000"})[0] == 0
+            assert alter(broker.client(), BROKER, "", SLOW_CLEANER)[0] == 0
         compact_old_value(broker)
         if ending == "finished":
             broker.logged_lines(" log.compacted ")
@@ -272,14 +272,34 @@ def test_a_commit_on_which_compaction_has_relied_stops_the_restore():
             assert alter(broker.client(), TOPIC, "table", {"cleanup.policy": "delete"})[0] == 0
             broker.restart()
         broker.stop()
+        if ending == "earlier-release":
+            broker.edit_last_round("unnamed", "table")
         broker.turn_back("behind")
         broker.lose_disk()
         assert "compaction may have removed the values of table-0" in broker.restore(code=1).errors
-        if ending == "stopped":  # the restored broker has to finish the round
-            broker.come_back("--partial-transactions")
-            assert alter(broker.client(), BROKER, "", RESUMED_CLEANUP)[0] == 0
-            wait_for(lambda broker=broker: values_of_key(broker) == [b"newer"], "the rest of the compaction")
-            broker.kill()
+
+
+def test_a_log_from_the_bucket_finishes_its_compaction():
+    for command in "restore", "recover":
+        broker = table_broker(command)
+        roll_table(broker, 20)
+        assert broker.client().produce("table", keyed([b"new"]))[0] == broker.client().produce("table", keyed([b"newer"]))[0] == 0
+        roll_table(broker)
+        assert alter(broker.client(), BROKER, "", SLOW_CLEANER)[0] == 0
+        compact_old_value(broker)
+        broker.stop()
+        cleaned_offset = Path(broker.dir, "table-0", "cleaned-offset")
+        before = cleaned_offset.read_text()
+        if command == "restore":
+            broker.lose_disk()
+            broker.restore()
+        else:
+            shutil.rmtree(cleaned_offset.parent)
+            broker.offline("recover", broker.dir, "--from", broker.url, "--execute")
+        assert broker.has_logged("log.compacted") or cleaned_offset.read_text() == before
+        assert alter(broker.start().client(), BROKER, "", RESUMED_CLEANUP)[0] == 0
+        wait_for(lambda broker=broker: values_of_key(broker) == [b"newer"], "the rest of the compaction")
+        broker.kill()
 
 
 def test_missing_records_show_a_compaction_that_the_backup_does_not_name():
@@ -376,6 +396,6 @@ run(test_a_counter_survives_kills, test_a_decided_transaction_gets_its_missing_m
     test_the_commits_that_one_partition_lacks_are_undone_in_all, test_a_commit_whose_marker_came_just_after_a_round_is_undone,
     test_undone_commits_in_uploaded_segments_stay_undone, test_a_commit_that_only_an_object_shows_in_part_is_undone,
     test_a_commit_on_which_compaction_has_relied_stops_the_restore, test_a_commit_that_compaction_has_not_used_is_undone,
-    test_missing_records_show_a_compaction_that_the_backup_does_not_name,
+    test_missing_records_show_a_compaction_that_the_backup_does_not_name, test_a_log_from_the_bucket_finishes_its_compaction,
     test_commits_whose_decisions_compaction_has_removed_are_undone, test_a_commit_long_before_a_round_gets_its_missing_marker,
     test_undoing_hours_of_commits_needs_consent, test_deleted_input_of_undone_commits_is_reported, test_an_undone_commit_repairs_no_original_log)

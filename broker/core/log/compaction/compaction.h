@@ -76,7 +76,7 @@ void log_set_all_in_sync(struct log *log, bool all_in_sync);
 /* Returns where the last finished round ended, or -1 if there was none. All earlier records are compacted. */
 int64_t log_first_dirty(const struct log *log);
 /* Returns the offset below which compaction may have removed records, or used them to remove others; -1 if it
- * has removed none. During a round and after an unfinished one, it is higher than log_first_dirty. */
+ * has never run. During a round and after an unfinished one, it is higher than log_first_dirty. */
 int64_t log_cleaned_offset(const struct log *log);
 /* Makes the current and any later round end soon with PST_AGAIN. Call it before closing or deleting the
  * log. */

@@ -2,7 +2,7 @@
  *
  * Kafka's checkpoint of the cleaner names only finished rounds, and is written some time after them. This
  * file is written before a round replaces its first segment. It has the round's end as a decimal number.
- * After a truncation that number may be too high, so it must never make a check more lenient.
+ * After a truncation that number may be too high, so neither recovery nor the next round relies on it.
  *
  * Threads: one thread at a time for each folder. The functions block. */
 #ifndef PENSTOCK_BROKER_CORE_LOG_FILES_CLEANED_OFFSET_H

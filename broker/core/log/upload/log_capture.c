@@ -76,7 +76,8 @@ static enum pst_status capture_locked(struct log *log, int64_t from_offset, uint
 {
     enum pst_status status;
 
-    capture->cleaned_offset = log->cleaned_offset;
+    capture->first_dirty = log->first_dirty;
+    capture->cleaned_offset = max_i64(log->cleaned_offset, capture->first_dirty);
     capture->offsets = log_offsets(log);
     capture->offsets.high_watermark = log_end_at_cut(log, cut);
     if (cut != LOG_NO_CUT && log->cleaning_end > capture->offsets.high_watermark)

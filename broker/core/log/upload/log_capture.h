@@ -18,6 +18,7 @@ struct captured_segment {
 
 struct log_capture {
     struct log_offsets offsets; /* the capture ends at `high_watermark` */
+    int64_t first_dirty;
     int64_t cleaned_offset;
     int32_t last_epoch;       /* of the last record; -1: unknown */
     struct buf epochs;        /* the text of leader-epoch-checkpoint */
