@@ -186,6 +186,7 @@ struct log {
     _Atomic bool repaired;           /* a repair has completed since log_take_repaired */
     _Atomic bool trimming;           /* set under append_lock and trim_lock */
     _Atomic bool is_busy;
+    _Atomic bool has_cleaned_file;  /* without it, another release may have left a round unfinished */
     bool lacked_aborts;             /* a segment had lacks_aborts when the log was opened */
     _Atomic bool is_storing_start;  /* a job of reported_start.c is queued or running */
     _Atomic bool has_large_sync;    /* a timed sync is queued or running on the threads for writeback */

@@ -942,6 +942,7 @@ static enum pst_status adopt_scanned_end(struct scan *scan)
     if (log->first_dirty > end) /* otherwise new records would count as compacted */
         atomic_store(&log->first_dirty, -1);
     atomic_store(&log->cleaned_offset, max_i64(log->first_dirty, saved_cleaned_offset(scan)));
+    atomic_store(&log->has_cleaned_file, scan->listing.has_cleaned_offset);
     log_settle_txns(log);
     log->last_high_watermark = clamp_i64(scan->opening->high_watermark_checkpoint, start, end);
     if (log->env.replicated)

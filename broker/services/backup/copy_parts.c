@@ -267,7 +267,7 @@ enum pst_status copy_upload_parts(struct copy_upload *upload)
                                       .end_offset = capture->offsets.high_watermark,
                                       .first_dirty = capture->first_dirty,
                                       .cleaned_offset = capture->cleaned_offset,
-                                      .names_cleaned_offset = true,
+                                      .names_cleaned_offset = capture->has_cleaned_file,
                                       .last_epoch = capture->last_epoch,
                                       .first_base = first_base,
                                       .last_base = capture->segments[capture->count - 1].base_offset,

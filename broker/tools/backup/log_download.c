@@ -495,7 +495,7 @@ static enum pst_status write_downloaded_state(void *arg, size_t index, struct st
     if (status == PST_OK && producers_offset >= 0)
         status = producer_snapshot_write(&posix_files, folder, producers_offset,
                                          is_copy ? copy->producers : buf_view(&history->tail.snapshot));
-    if (status == PST_OK && is_copy && copy->cleaned_offset > copy->first_dirty)
+    if (status == PST_OK && is_copy && copy->names_cleaned_offset && copy->cleaned_offset >= 0)
         status = cleaned_offset_save(&posix_files, folder, copy->cleaned_offset);
     if (status == PST_OK)
         status = write_log_manifest(download, last, folder);

@@ -42,8 +42,6 @@ static void edit_log(const struct manifest_index *index, const char *edit, struc
         log->object_count = 1;
         log->end_offset = log->objects[0].next_offset;
         log->has_copy = false;
-    } else if (strcmp(edit, "unnamed") == 0) {
-        log->copy.names_cleaned_offset = false;
     } else if (strcmp(edit, "nothing") == 0) {
         log->has_copy = false;
     } else if (strcmp(edit, "unreadable") == 0) {

@@ -9,7 +9,6 @@
  *   metadata EARLIER         takes the metadata of an earlier manifest
  *   log EARLIER TOPIC_ID     takes its entry for partition 0
  *   object EARLIER TOPIC_ID  keeps only the first object
- *   unnamed EARLIER TOPIC_ID drops the cleaned offset, which release 1.0.0 does not write
  *   nothing EARLIER TOPIC_ID drops the copy, as before the first backup has finished
  *   unreadable EARLIER TOPIC_ID  also drops the end, as for a log that the broker has never read
  *   batch EARLIER TOPIC_ID   drops the last batch, which has one record; the round is still from

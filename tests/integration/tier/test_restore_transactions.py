@@ -238,11 +238,13 @@ def commit_new_value(broker):
     assert producer.send("behind", [b"late"])[0] == producer.send("table", [b"new"], build=keyed)[0] == producer.end() == 0
 
 
-def back_up_without_cleaned_offsets(broker):
-    """Backs up the compacted logs as a replica does that has fetched them."""
+def back_up_without_cleaned_offsets(broker, keeps_checkpoint=False):
+    """Backs up the compacted logs as a replica does that has fetched them, or with the checkpoint as after an upgrade from 1.0.0."""
     broker.stop()
-    for path in *Path(broker.dir).glob("*/cleaned-offset"), Path(broker.dir, "cleaner-offset-checkpoint"):
-        path.unlink(missing_ok=True)
+    for path in Path(broker.dir).glob("*/cleaned-offset"):
+        path.unlink()
+    if not keeps_checkpoint:
+        Path(broker.dir, "cleaner-offset-checkpoint").unlink(missing_ok=True)
     broker.settings.append("log.cleaner.threads=0")
     broker.start().stop()
 
@@ -271,9 +273,10 @@ def test_a_commit_on_which_compaction_has_relied_stops_the_restore():
         elif ending == "switched-off":
             assert alter(broker.client(), TOPIC, "table", {"cleanup.policy": "delete"})[0] == 0
             broker.restart()
-        broker.stop()
         if ending == "earlier-release":
-            broker.edit_last_round("unnamed", "table")
+            back_up_without_cleaned_offsets(broker, keeps_checkpoint=True)
+        else:
+            broker.stop()
         broker.turn_back("behind")
         broker.lose_disk()
         assert "compaction may have removed the values of table-0" in broker.restore(code=1).errors
@@ -296,7 +299,7 @@ def test_a_log_from_the_bucket_finishes_its_compaction():
         else:
             shutil.rmtree(cleaned_offset.parent)
             broker.offline("recover", broker.dir, "--from", broker.url, "--execute")
-        assert broker.has_logged("log.compacted") or cleaned_offset.read_text() == before
+        assert cleaned_offset.read_text() == before
         assert alter(broker.start().client(), BROKER, "", RESUMED_CLEANUP)[0] == 0
         wait_for(lambda broker=broker: values_of_key(broker) == [b"newer"], "the rest of the compaction")
         broker.kill()

@@ -475,8 +475,11 @@ static enum pst_status raise_cleaned_offset(const struct compaction_round *round
         return PST_OK;
     status = cleaned_offset_save(log->env.files, log->path, round->end);
     pthread_mutex_lock(&log->append_lock);
-    if (status == PST_OK && log->truncations == round->range->truncations) /* otherwise the swap is refused */
+    /* After a truncation, the swap is refused anyway. */
+    if (status == PST_OK && log->truncations == round->range->truncations) {
         atomic_store(&log->cleaned_offset, round->end);
+        atomic_store(&log->has_cleaned_file, true);
+    }
     pthread_mutex_unlock(&log->append_lock);
     return status;
 }

@@ -76,6 +76,7 @@ static enum pst_status capture_locked(struct log *log, int64_t from_offset, uint
 {
     enum pst_status status;
 
+    capture->has_cleaned_file = log->has_cleaned_file;
     capture->first_dirty = log->first_dirty;
     capture->cleaned_offset = max_i64(log->cleaned_offset, capture->first_dirty);
     capture->offsets = log_offsets(log);

@@ -20,6 +20,7 @@ struct log_capture {
     struct log_offsets offsets; /* the capture ends at `high_watermark` */
     int64_t first_dirty;
     int64_t cleaned_offset;
+    bool has_cleaned_file;
     int32_t last_epoch;       /* of the last record; -1: unknown */
     struct buf epochs;        /* the text of leader-epoch-checkpoint */
     int64_t producers_offset; /* of the last snapshot that is not inside the last segment; -1: none */
