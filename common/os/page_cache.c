@@ -12,6 +12,7 @@
 #define SAMPLE_STEP_BYTES  (128u * 1024)
 #define BEYOND_FILE_BYTES  (1u << 31) /* no segment is this long */
 #define MINCORE_STEP_PAGES 1024u
+#define COUNT_ATTEMPTS     2
 
 /* Debian 12's headers predate this system call. Its number is the same on every architecture. */
 #ifndef SYS_cachestat
@@ -128,13 +129,21 @@ static bool is_cached_in_other_layer(int fd, int64_t position, size_t length)
            page_cache_holds_mapped(fd, position, length);
 }
 
-/* Returns -1 if the kernel cannot count. */
+/* Returns -1 if the kernel cannot count. On a busy CPU, the kernel sometimes counts too few pages of a file
+ * that it has read ahead. The broker would then verify a whole segment again, so a partial count is repeated.
+ */
 static int64_t count_cached_pages(int fd, int64_t position, size_t length)
 {
     struct cache_range range = {.position = (uint64_t)position, .length = length};
     struct cache_counts counts;
 
-    return syscall(SYS_cachestat, fd, &range, &counts, 0) == 0 ? (int64_t)counts.cached : -1;
+    for (int attempt = 0; attempt < COUNT_ATTEMPTS; attempt++) {
+        if (syscall(SYS_cachestat, fd, &range, &counts, 0) != 0)
+            return -1;
+        if (counts.cached == 0 || counts.cached >= pages_of(position, length).count)
+            break;
+    }
+    return (int64_t)counts.cached;
 }
 
 bool page_cache_has_pages(int fd, int64_t position, size_t length)
