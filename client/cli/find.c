@@ -2,6 +2,7 @@
  * and an ordinary consumer reads the records there. */
 #include "client/cli/core/cli.h"
 #include "client/cli/core/print.h"
+#include "client/cli/records/deserializers.h"
 #include "client/cli/records/printer.h"
 #include "client/core/leaders.h"
 #include "common/os/output.h"
@@ -24,6 +25,7 @@ struct find_command {
     int64_t from;
     int64_t count;
     struct printer printer;
+    struct deserializers deserializers;
     struct buf text; /* of one record */
 
     char *field;
@@ -49,6 +51,13 @@ static const char examples[] = "  penstock topics create shipments -c penstock.i
                                "  penstock find shipments customer-7\n"
                                "  penstock find shipments -H order-id 1042 -J\n";
 
+static bool take_find_format(void *arg, const char *value)
+{
+    struct find_command *find = arg;
+
+    return deserializers_choose(&find->deserializers, &find->cli, value);
+}
+
 static const struct cli_flag flags[] = {
     {'t', "topic", "TOPIC", CLI_TEXT(struct find_command, topic), NULL, "the same as the TOPIC argument"},
     {'H', "header", "NAME", CLI_TEXT(struct find_command, header), NULL,
@@ -59,6 +68,9 @@ static const struct cli_flag flags[] = {
     {'c', "count", "N", CLI_NUMBER(struct find_command, count, 1, INT64_MAX), NULL, "exit after N records"},
     {'f', "format", "FORMAT", CLI_TEXT(struct find_command, printer.format), NULL,
      "as for consume (default: partition, offset and value, separated by tabs)"},
+    {'s', "decode", "FORMAT", CLI_EACH(take_find_format), NULL,
+     "as for consume (default: at a terminal, decode what has a schema; raw shows the bytes)"},
+    {'r', "registry", "URL", CLI_TEXT(struct find_command, deserializers.registry), NULL, "as for consume"},
     {'u', "uncommitted", NULL, CLI_SETTING("isolation.level", "read_uncommitted"), NULL,
      "include records of open and aborted transactions"},
 };
@@ -257,7 +269,14 @@ int cli_find(int argc, char **argv)
         find.printer.format = "%p\\t%o\\t%s\\n";
     find.printer.escapes = cli_terminal_width(stdout) > 0;
     if (code == CLI_OK)
+        code = deserializers_open_for_output(&find.deserializers, &find.cli);
+    if (find.deserializers.cli != NULL)
+        find.printer.deserializers = &find.deserializers;
+    if (code == CLI_OK)
         code = printer_open(&find.printer, &find.cli) ? run_find(&find) : CLI_FAILED;
+    if (code == CLI_OK && find.deserializers.failures > 0)
+        code = CLI_FAILED;
+    deserializers_close(&find.deserializers);
     printer_close(&find.printer);
     buf_free(&find.text);
     pst_consumer_free(find.consumer);

@@ -200,9 +200,11 @@ static const struct cli_flag flags[] = {
     {'s', "decode", "FORMAT", CLI_EACH(take_deserializer), NULL,
      "decode keys and values, or with key=FORMAT or value=FORMAT one of them: " DECODE_FORMATS
      ", or a pack string of kcat. What cannot be decoded is printed as it is, and the exit status is 1. With "
-     "--exec, such a record fails"},
+     "--exec, such a record fails. Without -s and -J, a terminal shows what has a schema decoded; -s raw "
+     "shows the bytes"},
     {'r', "registry", "URL", CLI_TEXT(struct consume, deserializers.registry), NULL,
-     "the schema registry (default: the setting schema.registry.url); without -s, it implies -s auto"},
+     "the schema registry (default: the setting schema.registry.url, or the broker's own); without -s, it "
+     "implies -s auto"},
     {0, "proto", "PATHS", CLI_TEXT(struct consume, deserializers.proto), NULL,
      "decode Protobuf without a registry, from .proto files, directories or descriptor sets, "
      "separated by commas"},
@@ -335,7 +337,9 @@ static int prepare_consume(struct consume *consume)
         return CLI_FAILED;
     output_tracker_open(&consume->tracker, &consume->cli);
     consume->printer.escapes = consume->exec == NULL && isatty(STDOUT_FILENO) == 1;
-    code = deserializers_open(&consume->deserializers, &consume->cli);
+    code = consume->exec != NULL || consume->cli.syntax->is_kafka_tool
+               ? deserializers_open(&consume->deserializers, &consume->cli)
+               : deserializers_open_for_output(&consume->deserializers, &consume->cli);
     if (consume->deserializers.cli != NULL)
         consume->printer.deserializers = &consume->deserializers;
     if (code == CLI_OK)

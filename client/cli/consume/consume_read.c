@@ -73,8 +73,6 @@ bool consume_print(struct consume *consume, const struct pst_message *record)
 {
     size_t before = consume->tracker.out.length;
 
-    if (consume->printer.escapes && !consume->cli.syntax->is_kafka_tool)
-        deserializers_suggest(&consume->deserializers, &consume->cli, record);
     printer_write(&consume->printer, record, &consume->tracker.out);
     if (consume->deserializers.problem == NULL)
         return true;

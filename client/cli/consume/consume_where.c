@@ -52,10 +52,7 @@ int consume_where_open(struct consume *consume)
 static const char *explain_untested(struct decoder *decoder, const struct record *record)
 {
     struct decoded decoded;
-    struct schema_id id;
 
-    if (decoder->formats[RECORD_VALUE] == DECODE_RAW && record_schema_id(record, RECORD_VALUE, &id))
-        return "its value seems to have a schema; add -s value=avro, -s value=protobuf or -s value=json";
     decoder_run(decoder, record, RECORD_VALUE, NULL, &decoded);
     if (decoded.problem == NULL)
         decoder_run(decoder, record, RECORD_KEY, NULL, &decoded);
@@ -80,6 +77,33 @@ static void report_untested(struct consume *consume, const struct pst_message *m
               message->partition, (long long)message->offset);
 }
 
+static enum pst_status test_decoded_record(struct consume_filter *filter, int32_t partition,
+                                           const struct record *record)
+{
+    if (!decoder_is_ready(&filter->decoder, record))
+        decoder_fetch(&filter->decoder);
+    return record_where_test(filter->where, &filter->decoder, partition, record, NULL);
+}
+
+/* For a record that the expression cannot test as it is. DECODE_AUTO would take eight bytes for a number. */
+static enum pst_status test_with_schemas(struct consume *consume, const struct pst_message *message,
+                                         const struct record *record)
+{
+    struct decoder *decoder = &consume->filter->decoder;
+    enum decode_format chosen = decoder->formats[RECORD_VALUE];
+    enum pst_status status;
+
+    if (record_has_likely_schema(record, RECORD_KEY) || record_has_likely_schema(record, RECORD_VALUE))
+        decoder->cache = deserializers_registry(&consume->deserializers, &consume->cli);
+    if (consume->deserializers.names[RECORD_VALUE] == NULL && record_has_likely_schema(record, RECORD_VALUE))
+        decoder->formats[RECORD_VALUE] = record->value.length == 8 ? DECODE_AVRO : DECODE_AUTO;
+    status = test_decoded_record(consume->filter, message->partition, record);
+    if (status != PST_OK && status != PST_NOT_FOUND)
+        report_untested(consume, message, record);
+    decoder->formats[RECORD_VALUE] = chosen;
+    return status;
+}
+
 enum consume_verdict consume_where_test(struct consume *consume, const struct pst_message *message)
 {
     struct consume_filter *filter = consume->filter;
@@ -90,14 +114,17 @@ enum consume_verdict consume_where_test(struct consume *consume, const struct ps
         return CONSUME_TAKES;
     record = record_of_message(message);
     decoder_set_topic(&filter->decoder, str_of(message->topic));
-    if (!decoder_is_ready(&filter->decoder, &record))
-        decoder_fetch(&filter->decoder);
-    status = record_where_test(filter->where, &filter->decoder, message->partition, &record, NULL);
+    if (consume->deserializers.names[RECORD_VALUE] != NULL &&
+        filter->decoder.formats[RECORD_VALUE] != DECODE_RAW &&
+        record_has_likely_schema(&record, RECORD_VALUE))
+        filter->decoder.cache = deserializers_registry(&consume->deserializers, &consume->cli);
+    status = test_decoded_record(filter, message->partition, &record);
+    if (status != PST_OK && status != PST_NOT_FOUND)
+        status = test_with_schemas(consume, message, &record);
     filter->tested++;
     filter->tested_bytes += message->key_bytes + message->value_bytes;
     if (status == PST_OK || status == PST_NOT_FOUND)
         return status == PST_OK ? CONSUME_TAKES : CONSUME_PASSES;
-    report_untested(consume, message, &record);
     return consume->commits ? CONSUME_STOPS : CONSUME_PASSES;
 }
 

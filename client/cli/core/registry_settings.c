@@ -78,6 +78,12 @@ bool cli_registry_set(const char *key, struct str value)
     return *registry_value(&settings, row) != NULL;
 }
 
+void cli_registry_set_default_timeout(int64_t ms)
+{
+    if (settings.timeout == NULL)
+        settings.registry.timeout_ms = ms;
+}
+
 bool cli_registry_set_default(const char *brokers)
 {
     const struct registry_settings *given = &settings.registry;

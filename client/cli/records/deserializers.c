@@ -7,9 +7,11 @@
 #include "common/json/json_scan.h"
 
 #include <ctype.h>
+#include <unistd.h>
 
-#define FAILURES_SHOWN 10u
-#define PACK_LETTERS   "<>bBhHiIqQcs$ "
+#define FAILURES_SHOWN  10u
+#define DEFAULT_WAIT_MS 2000 /* for a registry that no flag has asked for */
+#define PACK_LETTERS    "<>bBhHiIqQcs$ "
 
 const char *cli_choose_format(const struct cli *cli, const char *flag, const char **key, const char **value)
 {
@@ -46,50 +48,60 @@ bool deserializers_choose(struct deserializers *it, const struct cli *cli, const
     return true;
 }
 
-int cli_open_schema_cache(const struct cli *cli, const char *url, bool has_default, struct schema_cache **ret)
+static int name_registry(const struct cli *cli, const char *url)
 {
-    const struct registry_settings *settings = cli_registry_settings();
     struct buf reason;
     int code = CLI_OK;
 
-    *ret = NULL;
-    if ((url != NULL && !cli_registry_set("schema.registry.url", str_of(url))) ||
-        !cli_choose_registry(cli, has_default)) {
+    if (url != NULL && !cli_registry_set("schema.registry.url", str_of(url))) {
         cli_error(cli, "out of memory");
         return CLI_FAILED;
     }
-    if (settings->urls == NULL || settings->urls[0] == '\0')
-        return CLI_OK;
     buf_init(&reason, 4096);
-    if (registry_settings_check(settings, true, &reason) != PST_OK) {
+    if (str_of(cli_registry_settings()->urls).length > 0 &&
+        registry_settings_check(cli_registry_settings(), true, &reason) != PST_OK)
         code = cli_usage(cli, "%.*s", STR_FORMAT(buf_view(&reason)));
-    } else if ((*ret = schema_cache_new(settings, &real_clock)) == NULL) {
-        cli_error(cli, "out of memory");
-        code = CLI_FAILED;
-    }
     buf_free(&reason);
     return code;
 }
 
-/* `auto` gets no default registry: if that did not respond, numbers that look like schema IDs would fail. */
-static bool is_schema_format(enum decode_format format)
+int cli_open_schema_cache(const struct cli *cli, const char *url, struct schema_cache **ret)
 {
-    return format == DECODE_AVRO || format == DECODE_PROTOBUF;
+    const struct registry_settings *settings = cli_registry_settings();
+    int code = name_registry(cli, url);
+
+    *ret = NULL;
+    if (code != CLI_OK)
+        return code;
+    if (cli_choose_registry(cli, true) &&
+        (str_of(settings->urls).length == 0 || (*ret = schema_cache_new(settings, &real_clock)) != NULL))
+        return CLI_OK;
+    cli_error(cli, "out of memory");
+    return CLI_FAILED;
 }
 
+struct schema_cache *deserializers_registry(struct deserializers *it, const struct cli *cli)
+{
+    if (!it->has_sought_registry) {
+        it->has_sought_registry = true;
+        (void)cli_open_schema_cache(cli, NULL, &it->decoder.cache);
+    }
+    return it->decoder.cache;
+}
+
+static bool has_format(const struct deserializers *it, enum decode_format format)
+{
+    return it->decoder.formats[RECORD_KEY] == format || it->decoder.formats[RECORD_VALUE] == format;
+}
+
+/* Only Avro cannot do without a registry. The other formats look for it at the first schema ID. */
 static int open_registry_cache(struct deserializers *it)
 {
-    const enum decode_format *formats = it->decoder.formats;
-    bool has_default = is_schema_format(formats[RECORD_KEY]) || is_schema_format(formats[RECORD_VALUE]);
-    int code = cli_open_schema_cache(it->cli, it->registry, has_default, &it->decoder.cache);
+    int code = name_registry(it->cli, it->registry);
 
-    if (code != CLI_OK || it->decoder.cache != NULL)
-        return code;
-    for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++) {
-        if (formats[part] == DECODE_AVRO)
-            return cli_report_missing_registry(it->cli);
-    }
-    return CLI_OK;
+    if (code == CLI_OK && has_format(it, DECODE_AVRO) && deserializers_registry(it, it->cli) == NULL)
+        return cli_report_missing_registry(it->cli);
+    return code;
 }
 
 static int open_proto_files(struct deserializers *it)
@@ -124,14 +136,8 @@ static bool choose_implied_formats(struct deserializers *it)
     return it->names[RECORD_KEY] != NULL || it->names[RECORD_VALUE] != NULL;
 }
 
-int deserializers_open(struct deserializers *it, const struct cli *cli)
+static void begin_decoding(struct deserializers *it, const struct cli *cli)
 {
-    int code;
-
-    if ((it->proto != NULL) != (it->messages[RECORD_KEY] != NULL || it->messages[RECORD_VALUE] != NULL))
-        return cli_usage(cli, "--proto and --message go together, as in --proto shop.proto --message Order");
-    if (!choose_implied_formats(it))
-        return CLI_OK;
     it->cli = cli;
     decoder_init(&it->decoder, NULL, "no schema registry is known; add --registry URL");
     for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++) {
@@ -140,8 +146,35 @@ int deserializers_open(struct deserializers *it, const struct cli *cli)
             it->packs[part] = it->names[part];
         buf_init(&it->texts[part], SIZE_MAX / 2);
     }
+}
+
+int deserializers_open(struct deserializers *it, const struct cli *cli)
+{
+    int code;
+
+    if ((it->proto != NULL) != (it->messages[RECORD_KEY] != NULL || it->messages[RECORD_VALUE] != NULL))
+        return cli_usage(cli, "--proto and --message go together, as in --proto shop.proto --message Order");
+    if (!choose_implied_formats(it))
+        return CLI_OK;
+    begin_decoding(it, cli);
     code = open_registry_cache(it);
     return code == CLI_OK && it->proto != NULL ? open_proto_files(it) : code;
+}
+
+/* -J keeps its form, because users try it at a terminal before they pipe it into a program. */
+int deserializers_open_for_output(struct deserializers *it, const struct cli *cli)
+{
+    int code = deserializers_open(it, cli);
+
+    if (code != CLI_OK || cli->json || isatty(STDOUT_FILENO) != 1)
+        return code;
+    if (it->cli == NULL)
+        begin_decoding(it, cli);
+    if (!has_format(it, DECODE_AUTO) && !has_format(it, DECODE_AVRO) && !has_format(it, DECODE_PROTOBUF))
+        cli_registry_set_default_timeout(DEFAULT_WAIT_MS);
+    for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++)
+        it->is_by_default[part] = it->names[part] == NULL;
+    return CLI_OK;
 }
 
 void deserializers_require(struct deserializers *it, bool needs_key, bool needs_value)
@@ -158,8 +191,6 @@ void deserializers_require(struct deserializers *it, bool needs_key, bool needs_
 
 void deserializers_close(struct deserializers *it)
 {
-    if (it->cli == NULL)
-        return;
     if (it->failures > FAILURES_SHOWN)
         cli_error(it->cli, "%llu keys and values could not be decoded, and were printed as they are",
                   (unsigned long long)it->failures);
@@ -213,8 +244,27 @@ static const char *unpack_as_kcat(const char *pack, struct str rest, struct buf 
     return NULL;
 }
 
-static void deserialize_part(struct deserializers *it, const struct record *record, enum record_part part,
-                             struct deserialized *ret)
+/* Some 64-bit numbers begin with the ID of a real schema, which may even fit their last three bytes. */
+static bool is_number_like_schema(struct deserializers *it, const char *topic, struct str bytes,
+                                  enum record_part part, const struct decoded *decoded)
+{
+    struct schema_query query = {.id = decoded->schema, .wants_subjects = true};
+    struct schema *schema;
+    bool is_of_topic = false;
+
+    if (bytes.length != 8 || memcmp(bytes.at, query.id.bytes, 5) != 0 || it->decoder.cache == NULL ||
+        str_is_null(decoded->json))
+        return false;
+    subject_of_topic(str_of(topic), part, query.subject);
+    schema = schema_cache_fetch(it->decoder.cache, &query);
+    for (size_t i = 0; schema != NULL && i < schema->subject_count; i++)
+        is_of_topic |= str_equal_text(schema->subjects[i], query.subject);
+    schema_unref(schema);
+    return !is_of_topic;
+}
+
+static void deserialize_part(struct deserializers *it, const char *topic, const struct record *record,
+                             enum record_part part, struct deserialized *ret)
 {
     struct str bytes = bytes_of_part(record, part);
     struct buf *text = &it->texts[part];
@@ -222,6 +272,9 @@ static void deserialize_part(struct deserializers *it, const struct record *reco
     *ret = (struct deserialized){.is_json = it->packs[part] == NULL};
     buf_reset(text);
     decoder_run(&it->decoder, record, part, NULL, &ret->decoded);
+    if (it->is_by_default[part] &&
+        (!ret->decoded.has_schema || is_number_like_schema(it, topic, bytes, part, &ret->decoded)))
+        ret->decoded = (struct decoded){.format = DECODE_RAW};
     if (!str_is_null(ret->decoded.json))
         json_append_one_line(text, ret->decoded.json);
     else if (it->packs[part] != NULL && !str_is_null(bytes))
@@ -258,20 +311,49 @@ struct record record_of_message(const struct pst_message *message)
                            .raw_headers = str_of_bytes(message->raw_headers, message->raw_headers_bytes)};
 }
 
-void deserializers_suggest(struct deserializers *it, const struct cli *cli, const struct pst_message *message)
+bool record_has_likely_schema(const struct record *record, enum record_part part)
 {
-    const struct record record = record_of_message(message);
+    struct str bytes = bytes_of_part(record, part);
     struct schema_id id;
 
-    if (it->has_suggested || it->names[RECORD_VALUE] != NULL || cli->quiet ||
-        !record_schema_id(&record, RECORD_VALUE, &id))
-        return;
-    it->has_suggested = true;
-    if (cli_terminal_width(stdout) == 0) /* a script's terminal mixes the hint with the records */
-        return;
-    cli_error(
-        cli,
-        "the values seem to have a schema; -s value=avro, -s value=protobuf or -s value=json decodes them");
+    return record_schema_id(record, part, &id) &&
+           (load_be16(id.bytes) == 0 || bytes.length < 5 || memcmp(bytes.at, id.bytes, 5) != 0);
+}
+
+/* Returns how long it has waited for schemas. */
+static int64_t fetch_record_schemas(struct deserializers *it, const char *topic, const struct record *record)
+{
+    enum decode_format *formats = it->decoder.formats;
+    int64_t began_us;
+
+    for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++) {
+        if (it->is_by_default[part])
+            formats[part] =
+                it->wasted_us[part] < DEFAULT_WAIT_MS * 1000 / 2 && record_has_likely_schema(record, part)
+                    ? DECODE_AUTO
+                    : DECODE_RAW;
+        if (!it->has_sought_registry && (formats[part] == DECODE_AUTO || formats[part] == DECODE_PROTOBUF) &&
+            record_has_likely_schema(record, part))
+            deserializers_registry(it, it->cli);
+    }
+    decoder_set_topic(&it->decoder, str_of(topic));
+    if (decoder_is_ready(&it->decoder, record))
+        return 0;
+    began_us = cli_now_us();
+    decoder_fetch(&it->decoder);
+    return cli_now_us() - began_us;
+}
+
+static void excuse_default_failure(struct deserializers *it, const struct pst_message *message,
+                                   enum record_part part, struct decoded *decoded)
+{
+    /* A terminal without a size is a script's, which would mix the note with the records. */
+    if (!it->has_reported_default && !it->cli->quiet && cli_terminal_width(stdout) > 0)
+        cli_error(it->cli, "%s %d offset %lld: the %s seems to have a schema, but is printed as it is: %s",
+                  message->topic, message->partition, (long long)message->offset,
+                  part == RECORD_KEY ? "key" : "value", decoded->problem);
+    it->has_reported_default = true;
+    decoded->problem = NULL;
 }
 
 /* A binary UUID or number that begins with zeros looks like the id of a schema. */
@@ -288,15 +370,17 @@ void deserializers_run(struct deserializers *it, const struct pst_message *messa
                        struct deserialized ret[2])
 {
     const struct record record = record_of_message(message);
+    int64_t waited_us = fetch_record_schemas(it, message->topic, &record);
 
     it->problem = NULL;
     it->is_registry_problem = false;
-    decoder_set_topic(&it->decoder, str_of(message->topic));
-    if (!decoder_is_ready(&it->decoder, &record))
-        decoder_fetch(&it->decoder);
     for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++) {
-        deserialize_part(it, &record, part, &ret[part]);
+        deserialize_part(it, message->topic, &record, part, &ret[part]);
         report_first_guess(it, message, part, &ret[part].decoded);
+        if (it->decoder.formats[part] == DECODE_AUTO && str_is_null(ret[part].text))
+            it->wasted_us[part] += waited_us;
+        if (it->is_by_default[part] && ret[part].decoded.problem != NULL)
+            excuse_default_failure(it, message, part, &ret[part].decoded);
         if (ret[part].decoded.problem == NULL)
             continue;
         /* The default registry may only have been down, so the record is not to blame. */
@@ -317,4 +401,23 @@ void deserializers_run(struct deserializers *it, const struct pst_message *messa
                       ret[part].decoded.problem);
         }
     }
+}
+
+struct str deserializers_show(struct deserializers *it, const char *topic, int32_t partition,
+                              const struct record *record, enum record_part part)
+{
+    struct pst_message message = {.topic = topic,
+                                  .partition = partition,
+                                  .offset = record->offset,
+                                  .raw_headers = record->raw_headers.at,
+                                  .raw_headers_bytes = record->raw_headers.length};
+    struct str bytes = bytes_of_part(record, part);
+    struct deserialized parts[2];
+
+    if (it->cli == NULL)
+        return bytes;
+    *(part == RECORD_KEY ? &message.key : &message.value) = bytes.at;
+    *(part == RECORD_KEY ? &message.key_bytes : &message.value_bytes) = bytes.length;
+    deserializers_run(it, &message, parts);
+    return str_is_null(parts[part].text) ? bytes : parts[part].text;
 }

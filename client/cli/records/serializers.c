@@ -64,7 +64,7 @@ int serializers_open(struct serializers *it, const struct cli *cli)
         code = open_serializer(value, cli, "value");
     if (code != CLI_OK || (!serializer_encodes(key) && !serializer_encodes(value)))
         return code;
-    code = cli_open_schema_cache(cli, it->registry, true, &it->cache);
+    code = cli_open_schema_cache(cli, it->registry, &it->cache);
     if (code == CLI_OK && it->cache == NULL)
         return cli_report_missing_registry(cli);
     return code;

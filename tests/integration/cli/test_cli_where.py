@@ -83,16 +83,7 @@ def it_reads_decoded_records():
         penstock("produce %s %s" % (kind, decoding), b'{"id":1}\n{"id":2}\n')
         assert content(kind, decoding + "--where 'id = 2'") == b'{"id":2}\n'
         assert content(kind, decoding + OFFSETS + "--where 'id = 2' -D '' --exec cat -G " + kind) == b"1\n"
-        penstock("consume %s -o beginning -e --where 'id = 2'" % kind, status=1, says="add -s value=avro")
-
-
-def a_terminal_gets_one_hint_of_decoding():
-    def hints(*arguments):
-        return on_terminal(broker.port, "consume", "-o", "beginning", "-e", *arguments).count("-s value=avro")
-
-    assert hints("avro") == 1 and content("avro")
-    assert hints("avro", "-r", REGISTRY) == hints("avro", "-q") == hints("mixed") == 0
-    assert on_terminal(broker.port, "consume", "-o", "beginning", "-e", "-J", "avro", columns=0).encode() == content("avro", "-J")
+        penstock("consume %s -o beginning -e --where 'id = 2'" % kind, status=1, says="add --registry URL")
 
 
 def a_first_attempt_is_led_to_the_search():
@@ -112,5 +103,5 @@ def a_terminal_shows_the_progress():
 
 run(it_selects_by_each_kind_of_field, ranges_count_records_and_the_count_counts_matches, a_group_commits_the_records_that_it_has_passed,
     a_commit_never_passes_a_match_that_was_not_written, only_matches_run_a_command,
-    mistakes_are_refused, a_record_that_cannot_be_tested_is_reported_and_not_committed, it_reads_decoded_records, a_terminal_gets_one_hint_of_decoding,
+    mistakes_are_refused, a_record_that_cannot_be_tested_is_reported_and_not_committed, it_reads_decoded_records,
     a_first_attempt_is_led_to_the_search, a_terminal_shows_the_progress, broker.stop)
