@@ -1,11 +1,16 @@
 #include "common/utf8.h"
 
+#include "common/bytes.h"
+
 bool utf8_is_valid(struct str text)
 {
     const unsigned char *at = (const unsigned char *)text.at;
 
     for (size_t i = 0, length; i < text.length; i += length) {
-        length = at[i] < 0x80 ? 1 : utf8_length(at + i, text.length - i);
+        if (text.length - i >= 8 && (load_be64(at + i) & UINT64_C(0x8080808080808080)) == 0)
+            length = 8;
+        else
+            length = at[i] < 0x80 ? 1 : utf8_length(at + i, text.length - i);
         if (length == 0)
             return false;
     }

@@ -1,5 +1,6 @@
 #include "common/json/json_escape.h"
 
+#include "common/json/json_plain.h"
 #include "common/utf8.h"
 
 #include <stdio.h>
@@ -52,17 +53,6 @@ size_t json_character(struct str text, char to[JSON_CHARACTER_BYTES_MAX], size_t
     }
 }
 
-/* Returns the length of the ASCII prefix that needs no escaping. */
-static size_t plain_length(struct str text)
-{
-    size_t length = 0;
-
-    while (length < text.length && (unsigned char)text.at[length] >= 0x20 &&
-           (unsigned char)text.at[length] < 0x7f && text.at[length] != '"' && text.at[length] != '\\')
-        length++;
-    return length;
-}
-
 void json_append_text(struct buf *out, struct str text)
 {
     char character[JSON_CHARACTER_BYTES_MAX];
@@ -72,7 +62,7 @@ void json_append_text(struct buf *out, struct str text)
     for (size_t at = 0; at < text.length; at += used) {
         struct str rest = str_of_bytes(text.at + at, text.length - at);
 
-        used = plain_length(rest);
+        used = json_plain_length(rest, true);
         if (used > 0)
             buf_append(out, rest.at, used);
         else

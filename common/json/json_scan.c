@@ -1,6 +1,7 @@
 #include "common/json/json_scan.h"
 
 #include "common/hex.h"
+#include "common/json/json_plain.h"
 #include "common/utf8.h"
 
 #include <stdio.h>
@@ -43,12 +44,11 @@ static inline const char *scan_json_space(const char *at, const char *end)
 
 static const char *scan_json_string(const char *at, const char *end)
 {
-    for (at++; at < end && *at != '"'; at++) {
-        if ((unsigned char)*at < ' ')
-            return NULL;
-        if (*at != '\\')
-            continue;
-        if (++at == end || memchr("\"\\/bfnrtu", *at, 9) == NULL)
+    for (at++;; at++) {
+        at += json_plain_length(str_of_bytes(at, (size_t)(end - at)), false);
+        if (at == end || *at == '"')
+            break;
+        if (*at != '\\' || ++at == end || memchr("\"\\/bfnrtu", *at, 9) == NULL)
             return NULL;
         for (int digits = *at == 'u' ? 4 : 0; digits > 0; digits--) {
             if (++at == end || hex_digit_value(*at) < 0)

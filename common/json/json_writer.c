@@ -1,5 +1,6 @@
 #include "common/json/json_writer.h"
 
+#include "common/json/emit.h"
 #include "common/json/json_escape.h"
 
 #include <inttypes.h>
@@ -61,7 +62,7 @@ void json_put_text(struct buf *to, const char *name, struct str value)
 void json_put_number(struct buf *to, const char *name, int64_t value)
 {
     begin_value(to, name);
-    buf_printf(to, "%" PRId64, value);
+    emit_signed(to, value);
 }
 
 void json_put_known(struct buf *to, const char *name, int64_t value)
