@@ -60,10 +60,11 @@ bool peer_host_normalize(const char *text, char ret[PEER_HOST_BYTES])
 
 bool peer_host_is_address(struct str text)
 {
-    char copy[INET6_ADDRSTRLEN], normal[PEER_HOST_BYTES];
+    char copy[INET6_ADDRSTRLEN] = "";
+    struct in6_addr address;
 
     if (text.length == 0 || text.length >= sizeof copy)
         return false;
-    snprintf(copy, sizeof copy, "%.*s", STR_FORMAT(text));
-    return peer_host_normalize(copy, normal);
+    memcpy(copy, text.at, text.length);
+    return inet_pton(AF_INET, copy, &address) == 1 || inet_pton(AF_INET6, copy, &address) == 1;
 }

@@ -5,8 +5,8 @@
 #include <event2/event.h>
 
 /* A mailbox needs edge-triggered events, so the base uses epoll whatever libevent's environment variables
- * say. Returns NULL on failure. The caller frees the base. */
-static inline struct event_base *epoll_base_new(void)
+ * say. `flags` are further EVENT_BASE_FLAGs. Returns NULL on failure. The caller frees the base. */
+static inline struct event_base *epoll_base_new(int flags)
 {
     struct event_config *config = event_config_new();
     struct event_base *base;
@@ -14,7 +14,7 @@ static inline struct event_base *epoll_base_new(void)
     if (config == NULL)
         return NULL;
     event_config_require_features(config, EV_FEATURE_ET);
-    event_config_set_flag(config, EVENT_BASE_FLAG_IGNORE_ENV);
+    event_config_set_flag(config, EVENT_BASE_FLAG_IGNORE_ENV | flags);
     base = event_base_new_with_config(config);
     event_config_free(config);
     return base;

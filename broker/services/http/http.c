@@ -262,7 +262,9 @@ static enum pst_status prepare_http(struct http_server *server)
         status = http_start_pool(server, (enum http_executor)i);
     if (status != PST_OK)
         return status;
-    server->base = epoll_base_new();
+    /* For each request, libevent turns reading and writing on and off. Most of that cancels out within one
+     * turn. */
+    server->base = epoll_base_new(EVENT_BASE_FLAG_EPOLL_USE_CHANGELIST);
     server->http = server->base == NULL ? NULL : evhttp_new(server->base);
     if (server->http == NULL)
         return PST_NOMEM;

@@ -2,6 +2,7 @@
 
 #include "broker/core/net/listen_sockets.h"
 #include "broker/core/net/pending_logins.h"
+#include "broker/core/options/listeners.h"
 #include "common/bug.h"
 #include "common/crc32c.h"
 #include "common/hashmap.h"
@@ -196,6 +197,7 @@ static void find_peer(struct bufferevent *socket, struct http_peer *ret)
     (void)getpeername(bufferevent_getfd(socket), (struct sockaddr *)&address, &length);
     peer_text(&address, ret->text);
     peer_host(&address, ret->host);
+    ret->is_loopback = listener_host_is_loopback(ret->host);
 }
 
 /* Simulates a timeout, which makes libevent free the connection in the same turn of its loop. Logs nothing

@@ -41,6 +41,7 @@ enum http_phase {
 struct http_peer {
     char text[PEER_TEXT_BYTES]; /* with the port */
     char host[PEER_HOST_BYTES]; /* in the form that ACLs use */
+    bool is_loopback;
 };
 
 /* Returns how many connections the descriptors and the memory of this process allow. */

@@ -48,6 +48,7 @@ struct http_exchange {
     const char *session_secret;
     struct http_certificate *certificate; /* the client's, not yet verified; may be NULL */
     char peer[PEER_TEXT_BYTES];
+    bool is_from_loopback;
     bool proxied;
     bool is_for_registry;
     bool encrypted; /* the client uses TLS, to the broker or to a proxy */

@@ -370,10 +370,7 @@ static struct attempt authenticate(const struct http_exchange *exchange, const s
 
 static bool is_local(const struct http_exchange *exchange)
 {
-    char host[PEER_HOST_BYTES];
-
-    snprintf(host, sizeof host, "%.*s", STR_FORMAT(exchange->call.principal->host));
-    return !exchange->proxied && listener_host_is_loopback(host);
+    return !exchange->proxied && exchange->is_from_loopback;
 }
 
 static bool may_be_anonymous_here(const struct http_exchange *exchange)

@@ -19,12 +19,15 @@ struct str http_decode(struct str text, bool in_query, struct arena *arena)
     return str_of_bytes(to, length);
 }
 
-/* Each request tries most routes, so a mismatch has to be cheap. */
+/* Each request tries most routes, so a mismatch has to be cheap. They begin alike, and differ at the end. */
 bool http_path_matches(struct str path, const char *pattern, struct arena *arena, struct str *ret_values)
 {
     unsigned count = 0;
     size_t at = 0;
+    const char *last = pattern + strlen(pattern);
 
+    if (last > pattern && last[-1] != '}' && (path.length == 0 || path.at[path.length - 1] != last[-1]))
+        return false;
     while (*pattern != '\0') {
         size_t from = at;
 

@@ -474,52 +474,89 @@ static void refuse_method(struct http_call *call, unsigned methods)
     http_problem(call, 405, NULL, NULL, "this path allows only %s", allowed);
 }
 
-/* Like evhttp_find_header. Most names that a request is searched for are absent, and their first letter shows
- * that. */
-static const char *find_header(const struct evkeyvalq *headers, const char *name)
+/* The first value of each header that the server uses, or NULL. libevent owns them. */
+struct request_headers {
+    const char *accept_encoding, *authorization, *connection, *content_type, *cookie, *fetch_site,
+        *forwarded_proto, *host, *if_none_match, *origin, *requested_with, *unknown_properties, *user_agent;
+    const char *of_proxy; /* any other header that proxies add */
+};
+
+/* Also counts the memory that libevent needs for the headers. */
+static struct request_headers read_request_headers(struct http_exchange *exchange)
 {
-    for (const struct evkeyval *header = headers->tqh_first; header != NULL; header = header->next.tqe_next) {
-        if ((header->key[0] | 0x20) == (name[0] | 0x20) && evutil_ascii_strcasecmp(header->key, name) == 0)
-            return header->value;
+#define HEADER(name, field)                                                                                  \
+    {                                                                                                        \
+        name, sizeof name - 1, offsetof(struct request_headers, field)                                       \
     }
-    return NULL;
+    static const struct {
+        const char *name;
+        size_t length, offset;
+    } known[] = {
+        HEADER("Host", host),
+        HEADER("Content-Type", content_type),
+        HEADER("Accept-Encoding", accept_encoding),
+        HEADER("Authorization", authorization),
+        HEADER("Connection", connection),
+        HEADER("User-Agent", user_agent),
+        HEADER("Cookie", cookie),
+        HEADER("Origin", origin),
+        HEADER("Sec-Fetch-Site", fetch_site),
+        HEADER("If-None-Match", if_none_match),
+        HEADER("X-Requested-With", requested_with),
+        HEADER("Confluent-Accept-Unknown-Properties", unknown_properties),
+        HEADER("X-Forwarded-Proto", forwarded_proto),
+        HEADER("Forwarded", of_proxy),
+        HEADER("X-Forwarded-For", of_proxy),
+        HEADER("X-Forwarded-Host", of_proxy),
+        HEADER("X-Real-IP", of_proxy),
+        HEADER("Via", of_proxy),
+    };
+#undef HEADER
+    const struct evkeyval *header = evhttp_request_get_input_headers(exchange->request)->tqh_first;
+    struct request_headers found = {0};
+
+    exchange->header_bytes = exchange->request->headers_size;
+    for (; header != NULL; header = header->next.tqe_next) {
+        size_t length = strlen(header->key);
+
+        exchange->header_bytes += HEADER_OVERHEAD_BYTES;
+        for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
+            if (known[i].length == length && strcasecmp(known[i].name, header->key) == 0) {
+                const char **value = (void *)((char *)&found + known[i].offset);
+
+                *value = *value == NULL ? header->value : *value;
+                break;
+            }
+        }
+    }
+    return found;
 }
 
-static bool has_header(const struct evkeyvalq *headers, const char *name, const char *value)
+static bool is_header_value(const char *found, const char *value)
 {
-    const char *found = find_header(headers, name);
-
     return found != NULL && strcasecmp(found, value) == 0;
 }
 
 /* A client can add these headers, but cannot remove those that a proxy adds. With only proxy_pass, nginx
  * adds no header, but it sends HTTP/1.0 with "Connection: close", which browsers, curl and scrapers never
  * do. */
-static bool is_proxied(struct evhttp_request *request)
+static bool is_proxied(const struct evhttp_request *request, const struct request_headers *headers)
 {
-    static const char *const proxy_headers[] = {"Forwarded",         "X-Forwarded-For", "X-Forwarded-Host",
-                                                "X-Forwarded-Proto", "X-Real-IP",       "Via"};
-    const struct evkeyvalq *headers = evhttp_request_get_input_headers(request);
-
-    for (size_t i = 0; i < sizeof proxy_headers / sizeof proxy_headers[0]; i++) {
-        if (find_header(headers, proxy_headers[i]) != NULL)
-            return true;
-    }
-    return request->major == 1 && request->minor == 0 && has_header(headers, "Connection", "close");
+    return headers->of_proxy != NULL || headers->forwarded_proto != NULL ||
+           (request->major == 1 && request->minor == 0 && is_header_value(headers->connection, "close"));
 }
 
-static struct http_head read_head(const struct http_exchange *exchange, bool has_body)
+static struct http_head read_head(const struct http_exchange *exchange, const struct request_headers *headers)
 {
-    struct evkeyvalq *headers = evhttp_request_get_input_headers(exchange->request);
-
     return (struct http_head){.changes = method_of(exchange->request) != HTTP_GET,
                               .encrypted = exchange->server->certificates != NULL ||
-                                           has_header(headers, "X-Forwarded-Proto", "https"),
-                              .has_body = has_body,
-                              .host = find_header(headers, "Host"),
-                              .origin = find_header(headers, "Origin"),
-                              .fetch_site = find_header(headers, "Sec-Fetch-Site"),
-                              .content_type = find_header(headers, "Content-Type")};
+                                           is_header_value(headers->forwarded_proto, "https"),
+                              .has_body =
+                                  evbuffer_get_length(evhttp_request_get_input_buffer(exchange->request)) > 0,
+                              .host = headers->host,
+                              .origin = headers->origin,
+                              .fetch_site = headers->fetch_site,
+                              .content_type = headers->content_type};
 }
 
 static bool copy_body(struct http_exchange *exchange)
@@ -540,14 +577,13 @@ static bool copy_body(struct http_exchange *exchange)
     return true;
 }
 
-static void note_registry_client(struct http_exchange *exchange, struct evkeyvalq *headers)
+static void note_registry_client(struct http_exchange *exchange, const struct request_headers *headers)
 {
-    bool asks = has_header(headers, "Confluent-Accept-Unknown-Properties", "true");
+    bool asks = is_header_value(headers->unknown_properties, "true");
 
     exchange->call.takes_new_fields =
         asks || !OPTION_NOW(exchange->server->settings.options, registry_old_clients);
-    exchange->call.may_be_old_java =
-        !asks && str_starts_with(str_of(find_header(headers, "User-Agent")), "Java/");
+    exchange->call.may_be_old_java = !asks && str_starts_with(str_of(headers->user_agent), "Java/");
 }
 
 /* A registry's client whose URL lacks the root shows an error only if that has the registry's form. */
@@ -571,10 +607,8 @@ static void serve(struct http_exchange *exchange)
 {
     struct http_call *call = &exchange->call;
     struct evhttp_request *request = exchange->request;
-    struct evkeyvalq *headers = evhttp_request_get_input_headers(request);
-    const char *encoding = find_header(headers, "Accept-Encoding");
-    struct http_head head =
-        read_head(exchange, evbuffer_get_length(evhttp_request_get_input_buffer(request)) > 0);
+    const struct request_headers headers = read_request_headers(exchange);
+    struct http_head head = read_head(exchange, &headers);
     struct str target = str_of(evhttp_request_get_uri(request));
     const char *question_mark = memchr(target.at, '?', target.length);
     struct str path =
@@ -586,17 +620,17 @@ static void serve(struct http_exchange *exchange)
     exchange->is_for_registry = take_registry_root(&exchange->server->settings, &path);
     head.is_for_registry = exchange->is_for_registry;
     if (exchange->is_for_registry)
-        note_registry_client(exchange, headers);
-    exchange->takes_gzip = encoding != NULL && strstr(encoding, "gzip") != NULL;
-    exchange->authorization = arena_str_dup(call->arena, str_of(find_header(headers, "Authorization")));
+        note_registry_client(exchange, &headers);
+    exchange->takes_gzip = headers.accept_encoding != NULL && strstr(headers.accept_encoding, "gzip") != NULL;
+    exchange->authorization = arena_str_dup(call->arena, str_of(headers.authorization));
     exchange->host = arena_str_dup(call->arena, str_of(head.host));
-    exchange->cookies = arena_str_dup(call->arena, str_of(find_header(headers, "Cookie")));
-    exchange->proxied = is_proxied(request);
+    exchange->cookies = arena_str_dup(call->arena, str_of(headers.cookie));
+    exchange->proxied = is_proxied(request, &headers);
     /* a proxy may not say that it ends TLS, but the browser does */
     exchange->encrypted = head.encrypted || (head.origin != NULL && strncmp(head.origin, "https://", 8) == 0);
-    exchange->session_secret = arena_str_dup(call->arena, str_of(find_header(headers, "X-Requested-With")));
+    exchange->session_secret = arena_str_dup(call->arena, str_of(headers.requested_with));
     exchange->head_only = evhttp_request_get_command(request) == EVHTTP_REQ_HEAD;
-    call->if_none_match = str_of(arena_str_dup(call->arena, str_of(find_header(headers, "If-None-Match"))));
+    call->if_none_match = str_of(arena_str_dup(call->arena, str_of(headers.if_none_match)));
     if (refuse_missing_registry_root(exchange, path))
         return;
     buf_init(&detail, REASON_BYTES_MAX);
@@ -619,16 +653,6 @@ static void serve(struct http_exchange *exchange)
         http_problem(call, 500, NULL, NULL, "out of memory");
     else
         run(exchange);
-}
-
-static size_t measure_request_headers(struct evhttp_request *request)
-{
-    size_t bytes = request->headers_size;
-
-    for (const struct evkeyval *header = evhttp_request_get_input_headers(request)->tqh_first; header != NULL;
-         header = header->next.tqe_next)
-        bytes += HEADER_OVERHEAD_BYTES;
-    return bytes;
 }
 
 void http_on_request(struct evhttp_request *request, void *arg)
@@ -657,9 +681,9 @@ void http_on_request(struct evhttp_request *request, void *arg)
     exchange->server = server;
     exchange->begun_us = clock_monotonic_us(&real_clock);
     exchange->request = request;
-    exchange->header_bytes = measure_request_headers(request);
     exchange->certificate = session == NULL ? NULL : http_certificate_of(session);
     memcpy(exchange->peer, peer.text, sizeof peer.text);
+    exchange->is_from_loopback = peer.is_loopback;
     exchange->call.arena = arena;
     exchange->call.health = server->settings.health;
     exchange->call.options = server->settings.options;
