@@ -13,7 +13,7 @@ from tests.harness.certificates import make_self_signed
 from tests.harness.stores import S3Mock, clean_environment
 from tests.harness.waiting import wait_for
 
-GUIDE_SETTINGS = ["log.flush.interval.messages=1", "auto.create.topics.enable=false"]
+GUIDE_SETTINGS = ["auto.create.topics.enable=false"]
 JOIN_AT_ONCE = "group.initial.rebalance.delay.ms=0"
 PREFIX = "bench-"  # of all names that the applications' user may use
 PARTITIONS = 3  # the applications have the same constant
@@ -97,7 +97,7 @@ class ProductionKafka(Secured, Kafka):
     bucket = None
 
     def __init__(self, tool, conditions):
-        super().__init__(conditions, [*GUIDE_SETTINGS, JOIN_AT_ONCE])
+        super().__init__(conditions, [*GUIDE_SETTINGS, JOIN_AT_ONCE, "log.flush.interval.messages=1"])
         self.tool = tool
 
     def prepare(self):
