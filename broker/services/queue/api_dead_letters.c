@@ -2,6 +2,7 @@
 
 #include "broker/core/options/options.h"
 #include "broker/core/request/env.h"
+#include "broker/services/admin/search/record_display.h"
 #include "broker/services/admin/search/record_json.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
@@ -14,6 +15,7 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/ops/queue/job_fields.h"
+#include "protocol/ops/redrive/letter_filter.h"
 #include "protocol/ops/redrive/redrive.h"
 
 #include "msg/fetch.h"
@@ -28,6 +30,7 @@
 #define JOB_PART_BYTES 2048
 #define PAGE_BYTES     (1u << 20) /* a list of jobs ends once it has this size */
 #define PREVIEW_BYTES  256
+#define TEST_BYTES_MAX (1u << 30) /* of work for one dead letter, as struct time_check counts it */
 
 struct http_redrive {
     struct http_call *call;
@@ -36,6 +39,9 @@ struct http_redrive {
     struct redrive_result result;
     struct redrive_plan plan; /* of the request */
     struct letter_position chosen[REDRIVE_CHOSEN_MAX];
+    struct str where; /* null: none */
+    struct letter_filter filter;
+    struct time_check check;
     int64_t rows_left; /* of a list */
     bool is_of_queue;
 };
@@ -81,6 +87,12 @@ static bool wait_while_connected(struct request_sender *sender, int64_t wait_us)
     struct http_call *call = CONTAINER_OF(sender, struct http_sender, base)->call;
 
     return http_stream_wait(call, max_i64(wait_us, min_i64(http_quota_work(call), 1000) * 1000));
+}
+
+static bool goes_on_testing(struct time_check *check)
+{
+    return check->total_bytes < TEST_BYTES_MAX &&
+           wait_while_connected(&CONTAINER_OF(check, struct http_redrive, check)->sender.base, 0);
 }
 
 static void put_record_preview(const struct redrive_item *item, struct buf *to)
@@ -184,12 +196,47 @@ static bool check_redrive_request(struct http_call *call, const struct redrive_o
     return api_require(call, options->is_dry_run ? ACL_DESCRIBE : ACL_WRITE, ACL_TOPIC, options->topic);
 }
 
+static bool open_letter_filter(struct http_redrive *redrive, struct record_display *display)
+{
+    struct http_call *call = redrive->call;
+    struct letter_filter *filter = &redrive->filter;
+    char reason[FILTER_REASON_BYTES] = "where: the expression is empty";
+    enum pst_status status = PST_OK;
+
+    if (str_is_null(redrive->where) && str_is_null(filter->reason))
+        return true;
+    redrive->options.filter = filter;
+    redrive->check.goes_on = goes_on_testing;
+    filter->check = &redrive->check;
+    filter->decoder = &display->decoder;
+    if (!OPTION_NOW(call->options, http_records))
+        http_problem(
+            call, 403, NULL, NULL,
+            "dead letters cannot be filtered, because penstock.http.records=false hides their contents");
+    else if (redrive->options.chosen_count > 0)
+        http_problem(call, 422, NULL, "positions", "give either \"positions\", or \"where\" and \"reason\"");
+    else if (str_equal_text(filter->reason, ""))
+        http_problem(call, 400, NULL, "reason", "\"reason\" must not be empty");
+    else if (!record_display_read(call, redrive->options.topic, display))
+        return false;
+    else if (str_is_null(redrive->where) ||
+             ((status = record_where_parse(redrive->where, &filter->where, reason)) == PST_OK &&
+              filter->where != NULL))
+        return true;
+    else if (status == PST_NOMEM)
+        api_no_memory(call);
+    else
+        http_problem(call, 400, NULL, "where", "%s", reason);
+    return false;
+}
+
 /* Returns false, and ends the call, after a failure. */
 static bool run_http_redrive(struct http_redrive *redrive)
 {
     struct http_call *call = redrive->call;
     const struct redrive_host host = {call->admin->api->clock, &redrive->sender.base, call->arena,
                                       redrive->rows_left > 0 ? put_dead_letter : NULL, redrive};
+    struct record_display display = {0};
     struct http_slot slot;
     bool is_ok;
 
@@ -197,11 +244,18 @@ static bool run_http_redrive(struct http_redrive *redrive)
         (struct http_sender){{.send = send_for_http_user, .wait = wait_while_connected}, call, ATTEMPT_MS};
     redrive->options.dead_letter_topic = call->values[0];
     redrive->options.duration_ms = DURATION_MS;
-    if (!check_redrive_request(call, &redrive->options) ||
-        !http_slot_take(call, "redrives", REDRIVES_MAX, &slot))
+    if (!check_redrive_request(call, &redrive->options) || !open_letter_filter(redrive, &display))
         return false;
+    if (!http_slot_take(call, "redrives", REDRIVES_MAX, &slot)) {
+        record_where_free(redrive->filter.where);
+        return false;
+    }
+    display.decoder.has_no_miss_limit = true; /* or bad records would make a good one untestable */
     is_ok = redrive_run(&host, &redrive->options, &redrive->result);
     http_slot_release(&slot);
+    record_where_free(redrive->filter.where);
+    if (redrive->options.filter != NULL)
+        record_display_free(&display);
     if (!is_ok)
         respond_with_redrive_failure(redrive);
     return is_ok;
@@ -212,11 +266,14 @@ static void list_dead_letters(struct http_call *call, struct str topic, bool is_
     struct http_redrive redrive = {
         .call = call,
         .is_of_queue = is_of_queue,
+        .where = str_items(http_query_find(&call->query, "where")),
+        .filter.reason = str_items(http_query_find(&call->query, "reason")),
         .options = {.topic = topic,
                     .share_group = str_items(http_query_find(&call->query, "share_group")),
                     .progress_group = str_items(http_query_find(&call->query, "progress_group")),
                     .doubt = REDRIVE_DOUBT_SEND,
-                    .is_dry_run = true}};
+                    .is_dry_run = true,
+                    .only_lists = true}};
     struct str after_text = str_items(http_query_find(&call->query, "after"));
     struct letter_position after;
     struct buf *to = &call->response_body;
@@ -240,6 +297,7 @@ static void list_dead_letters(struct http_call *call, struct str topic, bool is_
     if (!run_http_redrive(&redrive))
         return;
     json_close(to, ']');
+    redrive_put_left_out(&redrive.options, &redrive.result, to);
     json_put_bool(to, "more", redrive.result.has_more);
     json_close(to, '}');
     api_respond(call);
@@ -300,7 +358,7 @@ static void read_redrive_plan(struct json_item object, struct http_redrive *redr
     if (str_is_null(object.json))
         return;
     redrive->options.plan = plan;
-    JSON_READ_FIELDS(object, {"topic_id", .text = &id},
+    JSON_READ_FIELDS(object, {"topic_id", .text = &id}, {"left_out", .number = &plan->left_out},
                      {"partitions", .item = &partitions, .if_missing = problem});
     for (counted = partitions; json_next(&counted, '[', &item);)
         continue;
@@ -324,11 +382,14 @@ static void respond_with_redrive_plan(const struct http_redrive *redrive)
     struct buf *to = &redrive->call->response_body;
     char id[UUID_TEXT_LENGTH + 1];
 
+    redrive_put_left_out(&redrive->options, &redrive->result, to);
     json_put_bool(to, "more", redrive->result.has_more);
     if (redrive->options.is_dry_run || redrive->result.has_more) {
         uuid_format(&plan->topic_id, id);
         json_open(to, "plan", '{');
         json_put_text(to, "topic_id", str_of(id));
+        if (plan->left_out != 0)
+            json_put_number(to, "left_out", plan->left_out);
         json_open(to, "partitions", '[');
         for (int32_t i = 0; i < plan->partition_count; i++) {
             json_open(to, NULL, '{');
@@ -359,8 +420,9 @@ static bool read_redrive(struct http_redrive *redrive)
         {"dry_run", .flag = &options->is_dry_run}, {"skip_missing", .flag = &options->skips_missing},
         {"in_doubt", .item = &doubt}, {is_of_queue ? NULL : "topic", .text = &options->topic},
         {is_of_queue ? NULL : "share_group", .item = &share_group},
-        {is_of_queue ? NULL : "progress_group", .item = &progress_group},
-        {"positions", .item = &positions, .takes_null = true}, {"plan", .item = &plan, .takes_null = true});
+        {is_of_queue ? NULL : "progress_group", .item = &progress_group}, {"where", .text = &redrive->where},
+        {"reason", .text = &redrive->filter.reason}, {"positions", .item = &positions, .takes_null = true},
+        {"plan", .item = &plan, .takes_null = true});
     json_number_in(count, 1, INT64_MAX, "\"count\" must be at least 1", &options->count_max);
     json_number_in(rate, 1, REDRIVE_RATE_MAX, "\"rate\" must be from 1 to 1000000", &options->rate);
     if (json_text(doubt, &text) && !redrive_doubt_parse(text, &options->doubt))
@@ -412,14 +474,17 @@ void handle_discard_dead_letters(struct http_call *call)
     if (!api_enter_queue_topic(call, QUEUE_DEAD, ACL_READ))
         return;
     JSON_READ_FIELDS(api_body(call), {"positions", .item = &positions}, {"all", .flag = &takes_all},
+                     {"where", .text = &redrive.where}, {"reason", .text = &redrive.filter.reason},
                      {"dry_run", .flag = &redrive.options.is_dry_run},
                      {"plan", .item = &plan, .takes_null = true});
     read_chosen_positions(positions, redrive.chosen, &redrive.options);
     read_redrive_plan(plan, &redrive);
     if (!api_body_end(call))
         return;
-    if (takes_all == (redrive.options.chosen_count > 0)) {
-        http_problem(call, 422, NULL, "positions", "give either \"positions\", or \"all\": true");
+    if (takes_all == (redrive.options.chosen_count > 0 || !str_is_null(redrive.where) ||
+                      !str_is_null(redrive.filter.reason))) {
+        http_problem(call, 422, NULL, "positions",
+                     "give either \"positions\", \"where\", \"reason\", or \"all\": true");
         return;
     }
     if (!run_http_redrive(&redrive))

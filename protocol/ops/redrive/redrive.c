@@ -125,7 +125,8 @@ static int64_t records_allowed_in_batch(const struct redrive *run)
     return count;
 }
 
-/* A skipped item ends the batch, so a later run can build it again without knowing the duplicates. */
+/* An item that is skipped or filtered out ends the batch, so a later run can build it again without knowing
+ * the duplicates or the filter. */
 static bool fill_redriven_batch(struct redrive *run, struct redrive_item item, struct pending_batch *ret)
 {
     enum pst_status status;
@@ -138,7 +139,7 @@ static bool fill_redriven_batch(struct redrive *run, struct redrive_item item, s
         if (record_batch_builder_count(run->builder) >= records_allowed_in_batch(run))
             break;
         status = selection_peek(&run->selection, &item);
-        if (status != PST_OK || item.state != REDRIVE_READY ||
+        if (status != PST_OK || item.state != REDRIVE_READY || run->selection.group != run->group ||
             target_partition_of(run, &item) != ret->partition)
             break;
     }
@@ -218,7 +219,6 @@ static bool settle_pending_batch(struct redrive *run)
 /* Goes back to try fewer records, or one with compression. Returns false if that cannot help. */
 static bool shrink_redriven_batch(struct redrive *run, int32_t count, enum kafka_error error)
 {
-    struct fetch_cursor *cursor = &run->selection.cursor;
     bool is_too_large = error == KAFKA_MESSAGE_TOO_LARGE || error == KAFKA_RECORD_LIST_TOO_LARGE;
 
     if (count > 1 && (is_too_large || error == KAFKA_INVALID_RECORD))
@@ -227,7 +227,7 @@ static bool shrink_redriven_batch(struct redrive *run, int32_t count, enum kafka
         run->needs_compression = true;
     else
         return false;
-    fetch_cursor_seek(cursor, run->partition, progress_position(&run->progress, run->group), cursor->end);
+    selection_rewind(&run->selection, run->group);
     return true;
 }
 
@@ -283,11 +283,28 @@ static bool has_reached_redrive_limit(struct redrive *run)
            (options->count_max > 0 && run->result->sent >= options->count_max);
 }
 
+static bool require_room_for_run(struct redrive *run)
+{
+    if (run->options->only_lists || progress_has_room(&run->progress, run->group))
+        return true;
+    return store_redrive_progress(run) &&
+           redrive_fail(
+               &run->client, KAFKA_NONE,
+               "the dead letters from %d:%" PRId64
+               " on are left, because the progress cannot note more than %d separate runs of them in a "
+               "partition: first redrive or discard the older ones that lie between them",
+               run->partition, progress_first_of_run(run->group), PROGRESS_AHEAD_MAX);
+}
+
 static bool handle_redrive_item(struct redrive *run, const struct redrive_item *item)
 {
     const struct redrive_host *host = run->client.host;
     bool is_dry_run = run->options->is_dry_run;
 
+    if (run->group != run->selection.group) {
+        progress_advance(&run->progress, run->group, run->selection.former_end);
+        run->group = run->selection.group;
+    }
     progress_advance(&run->progress, run->group, item->offset);
     if (has_reached_redrive_limit(run) ||
         (is_dry_run && host->show != NULL && !host->show(host->arg, item))) {
@@ -296,6 +313,8 @@ static bool handle_redrive_item(struct redrive *run, const struct redrive_item *
         run->result->has_more = store_redrive_progress(run);
         return false;
     }
+    if (!require_room_for_run(run))
+        return false;
     if (run->options->discards)
         run->result->discarded += item->state != REDRIVE_DUPLICATE;
     else if (is_dry_run)
@@ -344,20 +363,16 @@ static bool redrive_selection(struct redrive *run, int64_t end)
     }
     if (status != PST_EOF)
         return false;
-    progress_advance(&run->progress, run->group, end);
+    progress_advance(&run->progress, run->group,
+                     run->selection.is_between_runs ? run->selection.former_end : end);
     return store_redrive_progress(run);
 }
 
 static bool redrive_chosen_run(struct redrive *run, int64_t first, int64_t end)
 {
     run->group = progress_key_of_run(first);
-    if (!progress_has_room(&run->progress, run->group))
-        return redrive_fail(
-            &run->client, KAFKA_NONE,
-            "the dead letters from %d:%" PRId64
-            " on are left, because the progress cannot note more than %d separate runs of them in a "
-            "partition: first redrive or discard the older ones that lie between them",
-            run->partition, first, PROGRESS_AHEAD_MAX);
+    if (!require_room_for_run(run))
+        return false;
     selection_begin(&run->selection, run->partition, run->group, end);
     return redrive_selection(run, end);
 }
@@ -390,16 +405,19 @@ static bool redrive_chosen(struct redrive *run, int64_t end)
 static bool redrive_partition(struct redrive *run, int64_t end)
 {
     const struct letter_position *after = run->options->is_dry_run ? run->options->after : NULL;
+    struct str share_group = run->options->share_group;
 
     if (run->options->chosen_count > 0)
         return redrive_chosen(run, end);
     if ((after != NULL && run->partition < after->partition) || (run->options->plan != NULL && end == 0))
         return true;
+    run->group = str_is_null(share_group) ? ALL_SHARE_GROUPS : progress_key_of(share_group);
     if (!resume_redrive_partition(run, end))
         return false;
     if (after != NULL && run->partition == after->partition)
         progress_advance(&run->progress, run->group, min_i64(after->offset + 1, end));
     selection_begin(&run->selection, run->partition, run->group, end);
+    run->selection.filter = run->options->filter;
     return selection_recall(&run->selection) && redrive_selection(run, end);
 }
 
@@ -443,6 +461,35 @@ static bool adopt_redrive_plan(struct redrive *run, const struct redrive_plan *p
     return true;
 }
 
+/* Makes a dry run, so that a filter which fails, or leaves out other dead letters than in the plan, changes
+ * nothing. */
+static bool rehearse_filter(struct redrive *run)
+{
+    const struct redrive_host *host = run->client.host;
+    const struct redrive_host quiet = {host->clock, host->sender, run->client.base.arena};
+    struct redrive_options options = *run->options;
+    int64_t planned = options.plan != NULL ? options.plan->left_out : 0;
+    struct redrive_plan plan = run->result->plan;
+    struct redrive_result trial = {0};
+
+    options.plan = &plan;
+    options.is_dry_run = true;
+    options.duration_ms = 0;
+    if (planned != 0)
+        options.count_max = 0;
+    if (options.filter != NULL && !redrive_run(&quiet, &options, &trial)) {
+        run->result->remedy = trial.remedy;
+        redrive_fail(&run->client, KAFKA_NONE, "nothing was changed: %s", trial.problem);
+        run->result->error = trial.error;
+        return false;
+    }
+    if (trial.has_more && !progress_group_wait(&run->client, 0)) /* the host may have stopped the dry run */
+        return false;
+    run->result->plan.left_out = planned;
+    return planned == 0 || planned == trial.plan.left_out ||
+           refuse_redrive_plan(run, "has other dead letters that the condition leaves out");
+}
+
 /* Takes all ends first, so that a record that fails again during the run is not sent again. */
 static bool redrive_partitions(struct redrive *run)
 {
@@ -463,7 +510,8 @@ static bool redrive_partitions(struct redrive *run)
     if (!target_open(&run->target, &run->client,
                      run->options->topic)) /* it has every partition that they name */
         return false;
-    if (!run->options->is_dry_run && !progress_group_join(&run->client, run->options->discards))
+    if (!run->options->is_dry_run &&
+        (!rehearse_filter(run) || !progress_group_join(&run->client, run->options->discards)))
         return false;
     for (run->partition = 0; run->partition < count; run->partition++) {
         if (!redrive_partition(run, ranges[run->partition].end))
@@ -488,7 +536,6 @@ static bool open_redrive(struct redrive *run)
                                 STR_FORMAT(options->dead_letter_topic), STR_FORMAT(options->topic)));
     if (str_is_null(client->group))
         return redrive_out_of_memory(client);
-    run->group = str_is_null(options->share_group) ? ALL_SHARE_GROUPS : progress_key_of(options->share_group);
     run->selection = (struct selection){.cursor = {.client = client,
                                                    .topic = &run->source,
                                                    .reads_committed = true,
@@ -515,6 +562,8 @@ bool redrive_run(const struct redrive_host *host, const struct redrive_options *
     record_batch_builder_free(run.builder);
     memory_claim_drop(&run.claim, &run.claimed_bytes);
     blocking_client_free(&run.client.base);
+    if (options->is_dry_run && options->filter != NULL)
+        ret->plan.left_out = run.selection.left_out | 1;
     if (host->arena == NULL)
         ret->plan = (struct redrive_plan){0};
     return is_complete || ret->has_more;
@@ -530,6 +579,15 @@ const char *redrive_describe_done(const struct redrive_options *options, const s
     else
         snprintf(to, REDRIVE_DONE_BYTES, "had sent %" PRId64 " back", result->sent);
     return to;
+}
+
+void redrive_put_left_out(const struct redrive_options *options, const struct redrive_result *result,
+                          struct buf *to)
+{
+    if (options->filter == NULL)
+        return;
+    json_put_number(to, "unmatched", result->unmatched);
+    json_put_number(to, "untested", result->untested);
 }
 
 bool redrive_doubt_parse(struct str text, enum redrive_doubt *ret)

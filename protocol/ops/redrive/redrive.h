@@ -14,6 +14,10 @@ bool redrive_run(const struct redrive_host *host, const struct redrive_options *
 const char *redrive_describe_done(const struct redrive_options *options, const struct redrive_result *result,
                                   char to[REDRIVE_DONE_BYTES]);
 
+/* Writes the counts of a filter, if there is one, into an open JSON object. */
+void redrive_put_left_out(const struct redrive_options *options, const struct redrive_result *result,
+                          struct buf *to);
+
 /* Parses "stop", "send" or "skip". */
 bool redrive_doubt_parse(struct str text, enum redrive_doubt *ret);
 /* Parses PARTITION:OFFSET. */

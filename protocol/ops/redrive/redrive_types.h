@@ -34,9 +34,14 @@ struct redrive_plan {
         int64_t end;      /* exclusive */
         int64_t progress; /* how far earlier runs had come; 0 if that was not read */
     } * partitions;
+    /* A dry run with a filter sums up here which dead letters it has left out. A run that gets the plan fails
+     * before its first step if it would leave out other ones. 0: that is not checked. */
+    int64_t left_out;
 };
 
-/* The strings, the positions and the plan are borrowed. */
+struct letter_filter;
+
+/* The strings, the positions, the filter and the plan are borrowed. */
 struct redrive_options {
     struct str dead_letter_topic;
     struct str topic;
@@ -52,10 +57,12 @@ struct redrive_options {
     bool skips_missing;
     const struct letter_position *chosen; /* sorted by letter_positions_sort; without `share_group` */
     size_t chosen_count;                  /* 0: all dead letters */
+    struct letter_filter *filter;         /* NULL: all dead letters; without `chosen` */
     const struct letter_position *after;  /* a dry run begins after this one; may be NULL */
     const struct redrive_plan *plan;      /* NULL: the run makes its own */
     bool discards;                        /* the dead letters are dealt with, but not sent */
     bool is_dry_run;                      /* changes nothing, and goes on after a missing original */
+    bool only_lists;                      /* the dry run does not check that the progress could be stored */
 };
 
 enum redrive_state {
@@ -94,6 +101,9 @@ struct redrive_result {
     int64_t discarded;
     int64_t skipped; /* duplicates, missing originals, and records of other topics or groups */
     int64_t missing;
+    int64_t unmatched; /* by the filter; they stay */
+    int64_t untested;  /* the filter cannot decide on them; they stay too */
+    struct letter_position first_untested;
     bool has_more;            /* a limit or the host has ended the run early */
     struct redrive_plan plan; /* that of a dry run has exactly what the run has counted */
 

@@ -2,8 +2,12 @@
 
 #include "common/hashmap.h"
 #include "common/minmax.h"
+#include "protocol/ops/redrive/letter_filter.h"
 
-#define SEEN_MAX (2 * (size_t)DUPLICATE_DISTANCE)
+#include <inttypes.h>
+
+#define SEEN_MAX     (2 * (size_t)DUPLICATE_DISTANCE)
+#define LEFT_OUT_MAX ((INT64_C(1) << 48) - 1) /* JavaScript's numbers hold it */
 
 /* The key of `seen`. Its value is the dead letter's offset plus one. */
 struct original_key {
@@ -88,10 +92,21 @@ void selection_begin(struct selection *selection, int32_t partition, int64_t gro
 {
     forget_originals(selection);
     selection->partition = partition;
-    selection->group = group;
+    selection->filter = NULL;
+    selection->share_group = group;
     selection->counted_end = 0;
     selection->finds_duplicates = false;
+    selection->group = group;
+    selection->is_between_runs = false;
     fetch_cursor_seek(&selection->cursor, partition, progress_position(selection->progress, group), end);
+}
+
+void selection_rewind(struct selection *selection, int64_t group)
+{
+    selection->group = group;
+    selection->is_between_runs = false;
+    fetch_cursor_seek(&selection->cursor, selection->partition, progress_position(selection->progress, group),
+                      selection->cursor.end);
 }
 
 bool selection_recall(struct selection *selection)
@@ -140,32 +155,109 @@ static enum pst_status decide_item_state(struct selection *selection, struct red
     return PST_OK;
 }
 
+/* Returns false if the cursor's record is counted already. */
+static bool count_record_once(struct selection *selection)
+{
+    if (selection->cursor.offset < selection->counted_end)
+        return false;
+    selection->counted_end = selection->cursor.offset + 1;
+    return true;
+}
+
 static void count_skipped_record(struct selection *selection, bool is_missing)
 {
     struct redrive_result *result = selection->cursor.client->result;
 
-    if (selection->cursor.offset < selection->counted_end)
+    if (!count_record_once(selection))
         return;
-    selection->counted_end = selection->cursor.offset + 1;
     result->skipped++;
     result->missing += is_missing;
+}
+
+static void end_filtered_run(struct selection *selection, int64_t end)
+{
+    if (!selection->is_between_runs)
+        selection->former_end = end;
+    selection->is_between_runs = true;
+}
+
+static void leave_dead_letter(struct selection *selection, const struct redrive_item *item, bool is_untested)
+{
+    struct redrive_result *result = selection->cursor.client->result;
+    const int64_t position[] = {item->partition, item->offset};
+
+    end_filtered_run(selection, item->offset);
+    if (!count_record_once(selection))
+        return;
+    selection->left_out ^= progress_key_of(str_of_bytes(position, sizeof position)) & (LEFT_OUT_MAX - 1);
+    if (item->state == REDRIVE_DUPLICATE)
+        return;
+    if (!is_untested)
+        result->unmatched++;
+    else if (result->untested++ == 0)
+        result->first_untested = (struct letter_position){item->partition, item->offset};
+}
+
+/* Returns PST_NOT_FOUND if the dead letter stays. */
+static enum pst_status filter_redrive_item(struct selection *selection, const struct redrive_item *item)
+{
+    enum letter_verdict verdict = letter_filter_test(selection->filter, item, &selection->cursor.record);
+
+    if (verdict == LETTER_FAILS) {
+        redrive_fail(selection->cursor.client, KAFKA_NONE,
+                     "the condition cannot be tested on the dead letter %d:%" PRId64 ": %s", item->partition,
+                     item->offset, selection->filter->problem);
+        return PST_CLOSED;
+    }
+    if (verdict != LETTER_MATCHES) {
+        leave_dead_letter(selection, item, verdict == LETTER_IS_UNTESTABLE);
+        return PST_NOT_FOUND;
+    }
+    if (selection->is_between_runs)
+        selection->group = progress_key_of_run(item->offset);
+    selection->is_between_runs = false;
+    return PST_OK;
+}
+
+/* A filter's run has no offsets without a record, because the offsets of runs count as dead letters. */
+static enum pst_status find_selection_record(struct selection *selection)
+{
+    int64_t expected = selection->cursor.offset;
+    enum pst_status status = fetch_cursor_record(&selection->cursor);
+
+    if (selection->filter != NULL && progress_key_is_run(selection->group) &&
+        selection->cursor.offset > expected)
+        end_filtered_run(selection, expected);
+    return status;
+}
+
+static bool is_of_selected_group(const struct selection *selection, const struct redrive_item *item)
+{
+    int64_t group = selection->filter != NULL ? selection->share_group : selection->group;
+
+    return group == ALL_SHARE_GROUPS || progress_key_is_run(group) ||
+           group == progress_key_of(item->origin.group);
 }
 
 enum pst_status selection_peek(struct selection *selection, struct redrive_item *ret)
 {
     enum pst_status status;
 
-    for (; (status = fetch_cursor_record(&selection->cursor)) == PST_OK; selection->cursor.offset++) {
+    for (; (status = find_selection_record(selection)) == PST_OK; selection->cursor.offset++) {
         bool is_of_target = read_redrive_item(selection, ret);
 
         if (is_of_target && is_dealt_with(selection, ret)) {
             if (!remember_original(selection, ret))
                 return PST_CLOSED;
-        } else if (is_of_target &&
-                   (selection->group == ALL_SHARE_GROUPS || progress_key_is_run(selection->group) ||
-                    selection->group == progress_key_of(ret->origin.group))) {
-            return decide_item_state(selection, ret);
+        } else if (is_of_target && is_of_selected_group(selection, ret)) {
+            status = decide_item_state(selection, ret);
+            if (status == PST_OK && selection->filter != NULL)
+                status = filter_redrive_item(selection, ret);
+            if (status != PST_NOT_FOUND)
+                return status;
         } else {
+            if (is_of_target && progress_key_is_run(selection->group)) /* a run is of all groups */
+                end_filtered_run(selection, ret->offset);
             count_skipped_record(selection, false);
         }
     }
