@@ -12,6 +12,7 @@
 #include "common/json/json_writer.h"
 #include "protocol/ops/queue/queue.h"
 #include "protocol/ops/queue/status.h"
+#include "protocol/ops/queue/subscription.h"
 
 #include <inttypes.h>
 
@@ -51,9 +52,11 @@ static void respond_with_queue_failure(const struct queue_admin_call *admin)
 
 /* ---- showing ---- */
 
-static void put_queue_object(struct str name, const struct queue_description *found,
-                             const struct queue_status *status, struct buf *to)
+static void put_queue_object(struct queue_admin_call *admin, struct str name,
+                             const struct queue_description *found, const struct queue_status *status)
 {
+    struct buf *to = &admin->call->response_body;
+
     json_open(to, NULL, '{');
     json_put_text(to, "name", name);
     json_put_bool(to, "complete", found->is_complete);
@@ -62,6 +65,7 @@ static void put_queue_object(struct str name, const struct queue_description *fo
     if (!str_is_null(found->filter))
         json_put_text(to, "filter", found->filter);
     queue_rules_put(&found->rules, to);
+    subscription_put_problem(&admin->client, name, &found->rules, to);
     queue_status_put(status, to);
     json_close(to, '}');
 }
@@ -104,7 +108,7 @@ static void respond_with_queue(struct queue_admin_call *admin, int http_status)
     }
     admin->sender.timeout_ms = STATUS_MS;
     queue_status_read(&admin->sender.base, &call->values[0], 1, &status);
-    put_queue_object(call->values[0], &found, &status, &call->response_body);
+    put_queue_object(admin, call->values[0], &found, &status);
     http_respond(call, http_status, API_JSON);
 }
 
@@ -161,7 +165,7 @@ static void show_queue_page(struct queue_admin_call *admin)
     for (size_t i = 0; i < list.page_count; i++) {
         (void)describe_for_user(admin, image, names[i],
                                 &found); /* if it fails, the queue is shown without rules */
-        put_queue_object(names[i], &found, &statuses[i], &call->response_body);
+        put_queue_object(admin, names[i], &found, &statuses[i]);
     }
     json_close(&call->response_body, ']');
     api_list_end(call);
@@ -213,7 +217,11 @@ static bool read_queue_rules(struct http_call *call, struct queue_rules *ret)
     for (body = api_body(call); json_next(&body, '{', &field);) {
         if (json_is_null(field))
             continue;
-        if (queue_rule_find(field.name) == QUEUE_RULE_COUNT)
+        if (str_equal_text(field.name, "from"))
+            json_text(field, &ret->from);
+        else if (str_equal_text(field.name, "where"))
+            json_text(field, &ret->where);
+        else if (queue_rule_find(field.name) == QUEUE_RULE_COUNT)
             json_fail(field, json_unknown_field);
         else
             read_queue_rule(field, queue_rule_find(field.name), ret);

@@ -13,6 +13,7 @@
 #include "protocol/ops/growth/growth.h"
 #include "protocol/ops/queue/parts.h"
 #include "protocol/ops/queue/queue.h"
+#include "protocol/ops/queue/subscription.h"
 
 #include "msg/alter_share_group_offsets.h"
 #include "msg/create_partitions.h"
@@ -43,6 +44,7 @@ struct queue_attempt {
     struct str name;
     const struct queue_rules *rules;
     struct queue_parts parts;
+    struct subscription_change subscription;
     int32_t first_new_partition; /* of all attempts */
     bool has_begun;              /* an attempt has begun to create or to delete the queue */
     bool takes_over;             /* the queue is blocked, and will move its jobs for this user instead */
@@ -305,6 +307,11 @@ static void list_topic_settings(const struct queue_attempt *attempt, enum queue_
     require_part_setting(change, QUEUE_TOPIC_SETTING, attempt->name);
     if (which == QUEUE_JOBS) {
         offer_retention(change, queue_rule_text(attempt->rules, QUEUE_RETENTION_MS), DEFAULT_RETENTION_MS);
+        if (attempt->subscription.is_needed) {
+            add_part_setting(change, STR_LITERAL(QUEUE_SOURCE_SETTING), attempt->subscription.source);
+            if (change->part->settings != NULL || !str_is_null(attempt->subscription.filter))
+                add_part_setting(change, STR_LITERAL(QUEUE_CONDITION_SETTING), attempt->subscription.filter);
+        }
     } else if (which == QUEUE_DELAYED) {
         offer_part_setting(change, "retention.ms", str_null(), DELAYED_RETENTION_MS);
         if (!change->is_check) /* the target may not exist yet */
@@ -385,6 +392,8 @@ static bool put_queue_topic(struct queue_attempt *attempt, enum queue_topic whic
         partitions = 1; /* an id names a record only within its partition */
     else if (partitions < 0 && jobs->settings != NULL)
         partitions = jobs->partitions;
+    else if (partitions < 0 && attempt->subscription.source_partitions > 0)
+        partitions = attempt->subscription.source_partitions; /* with fewer, it could never grow */
     list_topic_settings(attempt, which, &change);
     if (part->settings == NULL)
         return create_queue_topic(attempt->client, &change, partitions, (int16_t)replicas);
@@ -488,8 +497,9 @@ static bool check_queue_growth(struct queue_attempt *attempt)
 static bool attempt_queue_check(struct queue_attempt *attempt)
 {
     if (!queue_parts_read(attempt->client, attempt->name, &attempt->parts) ||
-        !check_topics_are_free(attempt) || !check_queue_size(attempt) || !ask_for_later_rules(attempt) ||
-        !set_group_rules(attempt, true))
+        !check_topics_are_free(attempt) || !check_queue_size(attempt) ||
+        !subscription_plan(attempt->client, &attempt->parts, attempt->rules, &attempt->subscription) ||
+        !ask_for_later_rules(attempt) || !set_group_rules(attempt, true))
         return false;
     for (enum queue_topic which = QUEUE_JOBS; which < QUEUE_TOPIC_COUNT; which++)
         if (!put_queue_topic(attempt, which, true))
@@ -513,7 +523,7 @@ static bool shows_whole_queue(const struct queue_attempt *attempt)
         if (attempt->rules->values[rule][0] != '\0' &&
             strcmp(attempt->rules->values[rule], shown.values[rule]) != 0)
             return false;
-    return queue_is_complete(&attempt->parts);
+    return queue_is_complete(&attempt->parts) && subscription_is_shown(attempt->rules, &shown);
 }
 
 static bool shows_no_queue(const struct queue_attempt *attempt)

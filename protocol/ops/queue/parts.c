@@ -2,6 +2,7 @@
 
 #include "common/minmax.h"
 #include "common/os/clock.h"
+#include "common/text/properties.h"
 #include "protocol/acl.h"
 #include "protocol/api.h"
 
@@ -289,6 +290,12 @@ static void show_rule(struct queue_rules *rules, enum queue_rule rule, const str
         snprintf(rules->values[rule], QUEUE_RULE_BYTES, "%.*s", STR_FORMAT(value));
 }
 
+struct str queue_condition_of(struct str filter)
+{
+    (void)str_take_prefix(&filter, ":");
+    return str_items(properties_trim(filter));
+}
+
 void queue_parts_rules(const struct queue_parts *parts, struct queue_rules *rules)
 {
     const struct queue_part *group = &parts->at[QUEUE_GROUP], *jobs = &parts->at[QUEUE_JOBS];
@@ -309,6 +316,9 @@ void queue_parts_rules(const struct queue_parts *parts, struct queue_rules *rule
     queue_rule_set(
         rules, QUEUE_ORDERED,
         str_of(str_equal_text(queue_part_value(group, "penstock.share.order"), "key") ? "true" : "false"));
+    rules->from = str_items(queue_part_value(jobs, QUEUE_SOURCE_SETTING));
+    if (!str_is_null(rules->from))
+        rules->where = queue_condition_of(queue_part_value(jobs, QUEUE_CONDITION_SETTING));
     if (jobs->settings != NULL) {
         snprintf(rules->values[QUEUE_PARTITIONS], QUEUE_RULE_BYTES, "%d", jobs->partitions);
         snprintf(rules->values[QUEUE_REPLICAS], QUEUE_RULE_BYTES, "%d", jobs->replicas);

@@ -9,7 +9,10 @@
 #include "msg/describe_configs.h"
 #include "msg/describe_share_group_offsets.h"
 
-#define QUEUE_GROUP QUEUE_TOPIC_COUNT /* the index of the part that follows the topics */
+#define QUEUE_GROUP             QUEUE_TOPIC_COUNT /* the index of the part that follows the topics */
+
+#define QUEUE_SOURCE_SETTING    FILTERED_TOPIC_SETTING
+#define QUEUE_CONDITION_SETTING "penstock.copy.filter"
 
 enum { QUEUE_RESOURCE_TOPIC = 2, QUEUE_RESOURCE_GROUP = 32 }; /* Kafka's resource types */
 
@@ -88,6 +91,8 @@ struct str queue_part_own_value(const struct queue_part *part, const char *key);
 bool queue_state_is(const struct queue_parts *parts, const char *state);
 bool queue_group_is_paused(const struct queue_part *group);
 bool queue_owns_topic(const struct queue_parts *parts, enum queue_topic which);
+/* Returns the value of QUEUE_CONDITION_SETTING as a user would give it, or a null string for none. */
+struct str queue_condition_of(struct str filter);
 void queue_parts_rules(const struct queue_parts *parts, struct queue_rules *rules);
 bool queue_has_parts(const struct queue_parts *parts);
 bool queue_is_complete(const struct queue_parts *parts);

@@ -137,5 +137,9 @@ void queue_rules_put(const struct queue_rules *rules, struct buf *to)
         else
             json_put_number(to, queue_rule_names[rule], queue_rule_number(rules, rule));
     }
+    if (rules->from.length > 0)
+        json_put_text(to, "from", rules->from);
+    if (rules->where.length > 0)
+        json_put_text(to, "where", rules->where);
     json_close(to, '}');
 }

@@ -29,6 +29,10 @@ extern const char *const queue_rule_group_keys[QUEUE_RULE_COUNT];
 /* A value is a decimal number, "true" or "false", or numbers with commas. An empty one is not given. */
 struct queue_rules {
     char values[QUEUE_RULE_COUNT][QUEUE_RULE_BYTES];
+    /* The topic to which the queue subscribes, and the condition on its records. They are borrowed. A null
+     * one is not given, and an empty one is removed. The file of apply has them as settings of the queue's
+     * topic. */
+    struct str from, where;
 };
 
 /* Returns QUEUE_RULE_COUNT for an unknown name. */
