@@ -286,7 +286,7 @@ static bool route_sent_job(struct send_call *sending, struct sent_job *sent, int
 
     if (has_identity && !key_identity_of(job->idempotency_key, 0, &sent->identity))
         return false;
-    sent->route = queue_route_job(job->id, job->key, job->delay_ms, partition_count,
+    sent->route = queue_route_job(job->id, job->key, job->is_delayed, partition_count,
                                   has_identity ? (uint32_t)sent->identity.sequence : turn);
     sending->delay_record_count += sent->route.cancels_id ? 2 : sent->route.topic == QUEUE_DELAYED;
     if (!has_identity)

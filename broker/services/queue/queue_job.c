@@ -28,22 +28,44 @@ static void read_job_header(struct json_item header, struct record_header *ret)
     if (JSON_READ_FIELDS(header, {"name", .text = &ret->key, .if_missing = "a header needs a name"},
                          {"value", .item = &value}, {"value_base64", .item = &value_base64}) &&
         is_queues_own_header(ret->key))
-        json_fail(header,
-                  "the queue sets the headers of delayed delivery itself; use the fields id and delay_ms");
+        json_fail(
+            header,
+            "the queue sets the headers of delayed delivery itself; use the fields id, delay_ms and due_ms");
     ret->value = read_job_bytes(value, value_base64);
 }
 
-static void read_job_fields(struct json_item object, struct queue_job *job)
+/* The header that says when a job is due. */
+struct job_time {
+    const char *header; /* NULL: at once */
+    int64_t ms;
+};
+
+static struct job_time read_job_time(struct json_item object, int64_t delay_ms, struct json_item due)
 {
-    struct json_item body, body_base64, key, key_base64, headers, header, ignored;
+    int64_t due_ms = -1;
+
+    if (delay_ms < 0 || delay_ms > SCHEDULE_NUMBER_MAX)
+        json_fail(object, "delay_ms is negative or too large");
+    json_number_in(due, 0, SCHEDULE_NUMBER_MAX, "due_ms is negative or too large", &due_ms);
+    if (due_ms < 0)
+        return (struct job_time){delay_ms > 0 ? HEADER_DELAY_MS : NULL, delay_ms};
+    if (delay_ms > 0)
+        json_fail(object, "give only one of delay_ms and due_ms");
+    return (struct job_time){HEADER_DELIVER_AT, due_ms};
+}
+
+static struct job_time read_job_fields(struct json_item object, struct queue_job *job)
+{
+    struct json_item body, body_base64, key, key_base64, headers, header, due = {0}, ignored;
+    int64_t delay_ms = 0;
 
     /* A null body is a record without a value. */
     JSON_READ_FIELDS(object, {"body", .item = &body, .takes_null = true},
                      {"body_base64", .item = &body_base64, .takes_null = true}, {"key", .item = &key},
                      {"key_base64", .item = &key_base64}, {"id", .text = &job->id},
-                     {"idempotency_key", .text = &job->idempotency_key},
-                     {"delay_ms", .number = &job->delay_ms}, {"headers", .item = &headers},
-                     {"attempt", .item = &ignored}, {"receipt", .item = &ignored});
+                     {"idempotency_key", .text = &job->idempotency_key}, {"delay_ms", .number = &delay_ms},
+                     {"due_ms", .item = &due}, {"headers", .item = &headers}, {"attempt", .item = &ignored},
+                     {"receipt", .item = &ignored});
     job->body = read_job_bytes(body, body_base64);
     job->key = read_job_bytes(key, key_base64);
     while (json_next_up_to(&headers, '[', JOB_HEADERS_MAX, "a job takes at most 1000 headers", &header))
@@ -55,8 +77,7 @@ static void read_job_fields(struct json_item object, struct queue_job *job)
     if (!str_is_null(job->idempotency_key) &&
         (job->idempotency_key.length == 0 || job->idempotency_key.length > IDEMPOTENCY_KEY_BYTES_MAX))
         json_fail(object, "a job's idempotency_key has 1 to 255 bytes");
-    if (job->delay_ms < 0 || job->delay_ms > SCHEDULE_NUMBER_MAX)
-        json_fail(object, "delay_ms is negative or too large");
+    return read_job_time(object, delay_ms, due);
 }
 
 bool queue_job_read(struct json_item object, struct arena *arena, struct queue_job *ret)
@@ -64,15 +85,16 @@ bool queue_job_read(struct json_item object, struct arena *arena, struct queue_j
     struct record_header headers[JOB_HEADERS_MAX + 2];
     struct queue_job job = {.headers = headers};
     const char *delay = "";
+    struct job_time time = read_job_fields(object, &job);
     size_t bytes;
 
-    read_job_fields(object, &job);
+    job.is_delayed = time.header != NULL;
     if (!str_is_null(job.id))
         headers[job.header_count++] = (struct record_header){.key = STR_LITERAL(HEADER_ID), .value = job.id};
-    if (job.delay_ms > 0) {
-        delay = arena_printf(arena, "%lld", (long long)job.delay_ms);
+    if (job.is_delayed) {
+        delay = arena_printf(arena, "%lld", (long long)time.ms);
         headers[job.header_count++] =
-            (struct record_header){.key = STR_LITERAL(HEADER_DELAY_MS), .value = str_of(delay)};
+            (struct record_header){.key = str_of(time.header), .value = str_of(delay)};
     }
     bytes = (size_t)job.header_count * sizeof *headers;
     job.headers = arena_alloc(arena, bytes);

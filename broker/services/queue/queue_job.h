@@ -13,7 +13,7 @@ struct queue_job {
     struct str id;
     struct str key;
     struct str idempotency_key;
-    int64_t delay_ms;
+    bool is_delayed;
     struct record_header *headers; /* of its record, with those for the id and the delay */
     int32_t header_count;
 };

@@ -48,10 +48,10 @@ int32_t queue_partition_of(struct str key, int32_t partition_count, uint32_t tur
 }
 
 /* A job without a delay never passes the delay topic, where a later job with its key could overtake it. */
-struct job_route queue_route_job(struct str id, struct str key, int64_t delay_ms, int32_t partition_count,
+struct job_route queue_route_job(struct str id, struct str key, bool is_delayed, int32_t partition_count,
                                  uint32_t turn)
 {
-    if (delay_ms > 0)
+    if (is_delayed)
         return (struct job_route){QUEUE_DELAYED, 0, false};
     return (struct job_route){QUEUE_JOBS, queue_partition_of(key, partition_count, turn), !str_is_null(id)};
 }

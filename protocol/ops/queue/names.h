@@ -30,7 +30,7 @@ int32_t queue_partition_of(struct str key, int32_t partition_count, uint32_t tur
 
 /* A job is a record with its key, its body as the value, and its id in the header penstock-id. */
 struct job_route {
-    enum queue_topic topic; /* for QUEUE_DELAYED, the record also gets the header penstock-delay-ms */
+    enum queue_topic topic; /* for QUEUE_DELAYED, the record also gets a header with its time */
     int32_t partition;
     /* The job replaces a delayed one. That takes three writes, each after the success of the one before:
      * 1. Partition 0 of QUEUE_DELAYED gets a cancellation of the id below offset 0, which cancels nothing.
@@ -41,7 +41,7 @@ struct job_route {
 };
 
 /* `id` and `key` may be null. `partition_count` is that of QUEUE_JOBS. */
-struct job_route queue_route_job(struct str id, struct str key, int64_t delay_ms, int32_t partition_count,
+struct job_route queue_route_job(struct str id, struct str key, bool is_delayed, int32_t partition_count,
                                  uint32_t turn);
 
 #endif
