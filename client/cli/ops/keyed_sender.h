@@ -3,11 +3,12 @@
 #ifndef PENSTOCK_CLIENT_CLI_OPS_KEYED_SENDER_H
 #define PENSTOCK_CLIENT_CLI_OPS_KEYED_SENDER_H
 
+#include "client/cli/core/header_flag.h"
 #include "client/cli/ops/cli_sender.h"
 #include "protocol/idempotency_key.h"
 #include "protocol/ops/queue/names.h"
 
-#define KEYED_HEADERS_MAX 2
+#define KEYED_HEADERS_MAX (HEADER_FLAGS_MAX + 2)
 
 struct keyed_sender;
 

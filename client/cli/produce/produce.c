@@ -2,6 +2,7 @@
 #include "client/cli/produce/produce.h"
 
 #include "client/cli/core/escape.h"
+#include "client/cli/core/header_flag.h"
 #include "client/cli/core/interrupt.h"
 #include "client/cli/core/lines.h"
 #include "client/cli/core/print.h"
@@ -30,7 +31,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define HEADERS_MAX       64
 #define CHECKED_BYTES_MAX 4096 /* later topics of -J are not checked */
 #define TEXT_FACTOR_MAX   64   /* with escapes and field names, a text can be much larger than its record */
 
@@ -73,7 +73,7 @@ struct produce {
     const char *key;
     struct str key_delimiter; /* null: none */
     struct str delimiter;     /* null: lines */
-    struct pst_header headers[HEADERS_MAX];
+    struct pst_header headers[HEADER_FLAGS_MAX];
     size_t header_count;
     char schedule[48]; /* the header of --delay or --deliver-at as NAME=VALUE; empty: none */
     bool null_empty;
@@ -111,21 +111,8 @@ struct produce {
 static bool add_header(void *arg, const char *pair)
 {
     struct produce *produce = arg;
-    const char *equals = strchr(pair, '=');
 
-    if (produce->header_count == HEADERS_MAX) {
-        cli_error(&produce->cli, "-H %s: at most %d headers can be given", pair, HEADERS_MAX);
-        return false;
-    }
-    if (equals == NULL &&
-        (pair[0] == '\0' || strchr(pair, ':') != NULL)) { /* as curl and rpk write a value */
-        cli_error(&produce->cli, "-H %s: expected NAME=VALUE", pair);
-        return false;
-    }
-    produce->headers[produce->header_count++] =
-        equals == NULL ? (struct pst_header){pair, strlen(pair), NULL, 0}
-                       : (struct pst_header){pair, (size_t)(equals - pair), equals + 1, strlen(equals + 1)};
-    return true;
+    return header_flag_add(&produce->cli, pair, produce->headers, &produce->header_count);
 }
 
 /* Returns false after printing an error. */
@@ -816,14 +803,20 @@ static int check_options(const struct produce *produce)
  * after printing an error. */
 static bool topic_can_schedule(const struct produce *produce)
 {
-    bool can = produce->schedule[0] == '\0' || may_be_delay_topic(&produce->cli, produce->topic);
+    const char *topic = produce->topic;
 
-    if (!can)
+    if (produce->schedule[0] == '\0' || may_be_delay_topic(&produce->cli, topic))
+        return true;
+    if (is_topic_of_jobs(&produce->cli, topic))
+        cli_error(&produce->cli,
+                  "%s is a queue; delay its jobs with: penstock queues send %s --delay DURATION", topic,
+                  topic);
+    else
         cli_error(&produce->cli,
                   "%s does not delay records; send them to a delay topic, made with: penstock topics create "
                   "%s.later -c penstock.deliver.to=%s",
-                  produce->topic, produce->topic, produce->topic);
-    return can;
+                  topic, topic, topic);
+    return false;
 }
 
 /* In a partition that was chosen at random, the offset may name another waiting record. */

@@ -1,25 +1,38 @@
 #include "client/cli/produce/produce_ids.h"
 
 #include "protocol/error_codes.h"
+#include "protocol/ops/part_list.h"
 #include "protocol/ops/scheduled/headers.h"
 
-bool may_be_delay_topic(const struct cli *cli, const char *name)
+/* Returns `if_unknown` if the broker does not tell. A null `wanted` stands for any value but an empty one. */
+static bool has_topic_setting(const struct cli *cli, const char *name, const char *key, const char *wanted,
+                              bool if_unknown)
 {
     const struct pst_resource topic = {PST_RESOURCE_TOPIC, name};
     const struct pst_configs *found;
-    bool can;
+    bool has;
 
     if (pst_describe_configs(cli->client, &topic, 1, false, false, CLI_TIMEOUT_MS, &found, NULL) != 0)
-        return true;
-    can = found->count != 1 || found->resources[0].code == KAFKA_TOPIC_AUTHORIZATION_FAILED;
-    for (size_t i = 0; !can && i < found->resources[0].value_count; i++) {
+        return if_unknown;
+    has = if_unknown && (found->count != 1 || found->resources[0].code == KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    for (size_t i = 0; !has && found->count == 1 && i < found->resources[0].value_count; i++) {
         const struct pst_config_value *value = &found->resources[0].values[i];
 
-        can = strcmp(value->name, "penstock.deliver.to") == 0 && value->value != NULL &&
-              value->value[0] != '\0';
+        has = strcmp(value->name, key) == 0 && value->value != NULL &&
+              (wanted == NULL ? value->value[0] != '\0' : strcmp(value->value, wanted) == 0);
     }
     pst_result_free(found);
-    return can;
+    return has;
+}
+
+bool may_be_delay_topic(const struct cli *cli, const char *name)
+{
+    return has_topic_setting(cli, name, "penstock.deliver.to", NULL, true);
+}
+
+bool is_topic_of_jobs(const struct cli *cli, const char *name)
+{
+    return has_topic_setting(cli, name, QUEUE_TOPIC_SETTING, name, false);
 }
 
 static int32_t count_delay_partitions(struct produce_ids *ids, const struct cli *cli, const char *topic)

@@ -13,6 +13,8 @@ struct produce_ids {
 
 /* Also returns true if the user may not describe the topic's settings. */
 bool may_be_delay_topic(const struct cli *cli, const char *name);
+/* Returns true only if the broker shows a queue of this name. */
+bool is_topic_of_jobs(const struct cli *cli, const char *name);
 /* Returns false if the producer may choose.  Otherwise it sets the record's partition, and may give it a key.
  * The record then goes to each partition from that one up to *ret_end, which is exclusive. */
 bool produce_ids_place(struct produce_ids *ids, const struct cli *cli, struct pst_record *record,
