@@ -6,6 +6,7 @@
 #include "client/cli/core/print.h"
 #include "client/cli/core/table.h"
 #include "client/cli/ops/queue_losses.h"
+#include "client/cli/ops/queue_source.h"
 #include "common/array_length.h"
 #include "protocol/ops/queue/status.h"
 #include "protocol/ops/redrive/redrive_types.h"
@@ -29,7 +30,7 @@ static const char usage[] =
     "       penstock queues purge QUEUE\n"
     "       penstock queues dead-letters QUEUE\n"
     "       penstock queues redrive QUEUE [POSITION]...\n"
-    "       penstock queues discard QUEUE (POSITION... | --all)\n"
+    "       penstock queues discard QUEUE (POSITION... | --where CONDITION | --reason TEXT | --all)\n"
     "\n"
     "A queue gives each job to one worker, and retries it if it fails.  A job that keeps failing becomes a\n"
     "dead letter, which redrive sends back.  create is safe to repeat.  Without a BODY, send takes each\n"
@@ -38,15 +39,19 @@ static const char usage[] =
     "A paused queue takes jobs, but gives its workers none.  purge permanently removes all jobs that are\n"
     "not running.  dead-letters shows the POSITION of each dead letter, such as 0:17.\n";
 
-static const char examples[] = "  penstock queues create mail --max-attempts 3 --backoff 5s,1m\n"
-                               "  penstock queues send mail 'welcome ann'\n"
-                               "  penstock queues send mail 'bill ann' --idempotency-key order-17\n"
-                               "  penstock queues send mail 'remind ann' --id remind-ann --delay 1d\n"
-                               "  penstock queues cancel mail remind-ann\n"
-                               "  penstock queues receive mail -c 1\n"
-                               "  penstock queues receive mail -e -j 4 -D '\\n' --exec 'cat >> sent.txt'\n"
-                               "  penstock queues discard mail --all\n"
-                               "  penstock queues describe mail\n";
+static const char examples[] =
+    "  penstock queues create mail --max-attempts 3 --backoff 5s,1m\n"
+    "  penstock queues send mail 'welcome ann'\n"
+    "  penstock queues send mail 'bill ann' --idempotency-key order-17\n"
+    "  penstock queues send mail 'remind ann' --id remind-ann --delay 1d\n"
+    "  penstock queues cancel mail remind-ann\n"
+    "  penstock queues receive mail -c 1\n"
+    "  penstock queues receive mail -e -j 4 -D '\\n' --exec 'cat >> sent.txt'\n"
+    "  penstock queues redrive mail --reason timeout --where \"key = 'ann'\"\n"
+    "  penstock queues discard mail --all\n"
+    "  penstock topics create signups\n"
+    "  penstock queues create greet --from signups --where \"header.region = 'eu'\"\n"
+    "  penstock queues describe mail\n";
 
 static const char *const rule_labels[QUEUE_RULE_COUNT] = {"max-attempts", "backoff",   "lock",
                                                           "ordered",      "retention", "dead-retention",
@@ -85,6 +90,15 @@ static const struct cli_flag flags[] = {
      "spreads the queue over brokers (default: the broker's)"},
     {'r', "replication-factor", "N", CLI_TEXT(struct queues_command, rules[QUEUE_REPLICAS]), "create",
      "how many brokers store each job (default: the broker's)"},
+    {0, "from", "TOPIC", CLI_TEXT(struct queues_command, source), "create,set",
+     "subscribe to this topic: each of its records becomes a job, from the oldest one on"},
+    {0, "where", "CONDITION", CLI_TEXT(struct queues_command, where),
+     "create,set,dead-letters,redrive,discard",
+     "take only what matches, as in consume --where: those dead letters, or those records of the topic of "
+     "--from. "
+     "A subscription can test only the headers and the key, and '' removes its condition"},
+    {0, "unsubscribe", NULL, CLI_SWITCH(struct queues_command, unsubscribes), "set",
+     "take no more records from that topic; the queue keeps its jobs"},
     {0, "id", "ID", CLI_TEXT(struct queues_command, id), "send",
      "names the job, which replaces a delayed job of that name"},
     {0, "idempotency-key", "TEXT", CLI_TEXT(struct queues_command, idempotency_key), "send",
@@ -93,6 +107,10 @@ static const struct cli_flag flags[] = {
     {'k', "key", "KEY", CLI_TEXT(struct queues_command, key), "send", "the key of the jobs"},
     {0, "delay", "DURATION", CLI_DURATION(struct queues_command, delay_ms, 0, SCHEDULE_NUMBER_MAX), "send",
      "run the jobs this much later"},
+    {0, "deliver-at", "TIME", CLI_TEXT(struct queues_command, deliver_at), "send",
+     "run the jobs at this time, such as 2030-01-02T09:00Z"},
+    {'H', "header", "NAME=VALUE", CLI_EACH(queues_take_header), "send",
+     "a header for every job; may be repeated"},
     {0, "ack", "HOW", CLI_TEXT(struct queues_command, ack), "receive",
      "accept (default), release or reject each job once it is printed. If the output is a pipe or a socket, "
      "whose reader may never handle a job, receive needs this flag, -c or --exec"},
@@ -109,9 +127,10 @@ static const struct cli_flag flags[] = {
      "print the key and S before the body"},
     {'D', "delimiter", "S", CLI_TEXT(struct queues_command, printer.delimiter), "receive",
      "print S after each job (default: newline); --exec has no default"},
-    {'s', "decode", "FORMAT", CLI_EACH(take_job_deserializer), "receive",
+    {'s', "decode", "FORMAT", CLI_EACH(take_job_deserializer), "receive,dead-letters,redrive,discard",
      "decode keys and bodies as consume -s does, such as value=avro"},
-    {0, "registry", "URL", CLI_TEXT(struct queues_command, deserializers.registry), "receive",
+    {0, "registry", "URL", CLI_TEXT(struct queues_command, deserializers.registry),
+     "receive,dead-letters,redrive,discard",
      "the schema registry (default: the setting schema.registry.url)"},
     {0, "timeout", "DURATION", CLI_DURATION(struct queues_command, timeout_ms, 1, INT64_MAX / 2000),
      "receive", "stop after this time; the exit status is 1 if -e or -c was not reached by then"},
@@ -120,6 +139,8 @@ static const struct cli_flag flags[] = {
      "back-offs, for the jobs of other workers, and while a paused queue has jobs"},
     {'c', "count", "N", CLI_NUMBER(struct queues_command, count, 1, INT64_MAX),
      "receive,dead-letters,redrive", "stop after N jobs"},
+    {0, "reason", "TEXT", CLI_TEXT(struct queues_command, reason), "dead-letters,redrive,discard",
+     "only the dead letters whose failure contains this text"},
     {0, "after", "POSITION", CLI_TEXT(struct queues_command, after), "dead-letters",
      "begin after this dead letter"},
     {0, "all", NULL, CLI_SWITCH(struct queues_command, takes_all), "discard", "discard all dead letters"},
@@ -229,6 +250,12 @@ static int read_rule_flags(struct queues_command *command, struct queue_rules *r
         cli_error(&command->cli,
                   "warning: with one attempt, a worker that crashes makes dead letters of all the jobs that "
                   "it holds; use --max-attempts 3, or let each worker hold one job at a time");
+    if (command->unsubscribes && (command->source != NULL || command->where != NULL))
+        return cli_usage(&command->cli, "--unsubscribe cannot be used with --from or --where");
+    if (command->source != NULL && command->source[0] == '\0')
+        return cli_usage(&command->cli, "--from needs a topic; --unsubscribe ends a subscription");
+    ret->from = str_of(command->unsubscribes ? "" : command->source);
+    ret->where = str_of(command->where);
     return CLI_OK;
 }
 
@@ -261,6 +288,7 @@ static int put_named_queue(struct queues_command *command, bool must_exist)
         !queue_find_blocked(&command->client, str_of(cli->argv[1]), &was_blocked))
         return report_queue_failure(command);
     warn_of_deleting_rules(cli, str_of(cli->argv[1]), &rules);
+    queue_source_warn_of_history(cli, &command->client, &rules);
     if (cli->dry_run)
         return preview_queue_put(command, &rules);
     if (!queue_put(&command->client, str_of(cli->argv[1]), &rules, &is_new))
@@ -417,13 +445,15 @@ static int queues_describe(void *arg)
         putchar('\n');
         for (enum queue_rule rule = QUEUE_MAX_ATTEMPTS; rule < QUEUE_RULE_COUNT; rule++)
             print_queue_rule(&found.rules, rule);
+        queue_source_print(&found.rules, RULE_LABEL_WIDTH);
         if (!str_is_null(found.filter))
             cli_printf(stdout, "%-*s %.*s  (all other jobs are dropped without a dead letter)\n",
                        RULE_LABEL_WIDTH, "filter", STR_FORMAT(found.filter));
     }
     if (!found.is_complete)
         return report_incomplete_queue(&command->cli);
-    return found.is_blocked ? report_blocked_queue(&command->cli) : CLI_OK;
+    return found.is_blocked ? report_blocked_queue(&command->cli)
+                            : queue_source_check(&command->cli, &command->client, &found.rules);
 }
 
 static int queues_list(void *arg)

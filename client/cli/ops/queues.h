@@ -2,6 +2,7 @@
 #ifndef PENSTOCK_CLIENT_CLI_OPS_QUEUES_H
 #define PENSTOCK_CLIENT_CLI_OPS_QUEUES_H
 
+#include "client/cli/core/header_flag.h"
 #include "client/cli/ops/cli_sender.h"
 #include "client/cli/records/deserializers.h"
 #include "client/cli/records/printer.h"
@@ -14,6 +15,10 @@ struct queues_command {
     const char *id, *idempotency_key, *key, *ack, *exec, *doubt, *after;
     int64_t delay_ms, count, rate, jobs, timeout_ms;
     bool exits_at_end, skips_missing, takes_all;
+    const char *deliver_at, *source, *where, *reason;
+    bool unsubscribes;
+    struct pst_header headers[HEADER_FLAGS_MAX];
+    size_t header_count;
     struct printer printer; /* only the flags of these two are set */
     struct deserializers deserializers;
 
@@ -24,6 +29,7 @@ struct queues_command {
 /* Connects, and checks that the verb's first argument names a complete queue. */
 int queues_open(struct queues_command *command);
 
+bool queues_take_header(void *arg, const char *pair);
 int queues_send(void *arg);
 int queues_receive(void *arg);
 int queues_cancel(void *arg);
@@ -34,6 +40,6 @@ int queues_discard(void *arg);
 /* These do the work of `penstock scheduled cancel` and `penstock redrive` with a connected `cli`. */
 int scheduled_cancel_id(const struct cli *cli, const char *topic, const char *id);
 struct redrive_options;
-int redrive_queue(const struct cli *cli, const struct redrive_options *options);
+int redrive_queue(const struct queues_command *queue, const struct redrive_options *options);
 
 #endif

@@ -5,6 +5,8 @@
 #include "client/cli/ops/keyed_sender.h"
 #include "client/cli/ops/queues.h"
 #include "client/producer/producer.h"
+#include "common/os/when.h"
+#include "protocol/ops/queue/job_fields.h"
 #include "protocol/ops/redrive/redrive.h"
 #include "protocol/ops/scheduled/headers.h"
 
@@ -19,10 +21,38 @@ struct job_sender {
     struct keyed_sender *keyed; /* NULL without an idempotency key */
     int32_t partition_count;
     uint32_t turn;
+    const char *time_header; /* NULL: the jobs are not delayed */
+    char time_ms[24];
     _Atomic uint64_t stored; /* jobs */
     _Atomic int64_t last_offset;
     atomic_bool has_failed;
 };
+
+bool queues_take_header(void *arg, const char *pair)
+{
+    struct queues_command *command = arg;
+
+    if (!is_queues_own_header(str_of_bytes(pair, strcspn(pair, "="))))
+        return header_flag_add(&command->cli, pair, command->headers, &command->header_count);
+    cli_error(&command->cli, "-H %s: the queue sets this header itself; use --id, --delay or --deliver-at",
+              pair);
+    return false;
+}
+
+static int read_time_flags(struct job_sender *sender)
+{
+    const struct queues_command *command = sender->command;
+    int64_t ms = command->delay_ms;
+
+    if (command->deliver_at != NULL && ms > 0)
+        return cli_usage(&command->cli, "give only one of --delay and --deliver-at");
+    if (command->deliver_at != NULL && (!when_parse(command->deliver_at, &ms) || ms < 0))
+        return cli_usage(&command->cli, "--deliver-at %s: expected " WHEN_FORMS, command->deliver_at);
+    if (command->deliver_at != NULL || ms > 0)
+        sender->time_header = command->deliver_at != NULL ? HEADER_DELIVER_AT : HEADER_DELAY_MS;
+    snprintf(sender->time_ms, sizeof sender->time_ms, "%" PRId64, ms);
+    return CLI_OK;
+}
 
 /* Runs on the client's thread. */
 static void note_job_delivery(const struct pst_delivery *delivery, void *arg)
@@ -135,19 +165,19 @@ static bool send_one_job(struct job_sender *sender, struct str body)
     struct key_identity identity;
     struct job_route route;
     struct pst_record record = PST_RECORD_INIT;
-    struct pst_header headers[2];
-    char delay[24];
+    struct pst_header headers[HEADER_FLAGS_MAX + 2];
 
     if (!find_key_identity(sender, sender->stored, &identity)) /* those jobs are sent one by one */
         return false;
-    route =
-        queue_route_job(str_of(command->id), str_of(command->key), command->delay_ms, sender->partition_count,
-                        sender->keyed != NULL ? (uint32_t)identity.sequence : sender->turn++);
-    snprintf(delay, sizeof delay, "%" PRId64, command->delay_ms);
+    route = queue_route_job(str_of(command->id), str_of(command->key), sender->time_header != NULL,
+                            sender->partition_count,
+                            sender->keyed != NULL ? (uint32_t)identity.sequence : sender->turn++);
+    record.header_count = command->header_count;
+    memcpy(headers, command->headers, command->header_count * sizeof *headers);
     if (command->id != NULL)
         headers[record.header_count++] = text_header(HEADER_ID, command->id);
     if (route.topic == QUEUE_DELAYED)
-        headers[record.header_count++] = text_header(HEADER_DELAY_MS, delay);
+        headers[record.header_count++] = text_header(sender->time_header, sender->time_ms);
     record.headers = headers;
     record.partition = route.partition;
     record.key = command->key;
@@ -211,7 +241,8 @@ int queues_send(void *arg)
 
     if (command->id != NULL && cli->argc != 3)
         return cli_usage(cli, "--id names one job, so give exactly one BODY");
-    if (command->id != NULL && check_job_id(cli, command->id) != CLI_OK)
+    if ((command->id != NULL && check_job_id(cli, command->id) != CLI_OK) ||
+        read_time_flags(&sender) != CLI_OK)
         return CLI_USAGE;
     if (command->idempotency_key != NULL &&
         (command->idempotency_key[0] == '\0' || strlen(command->idempotency_key) > IDEMPOTENCY_KEY_BYTES_MAX))
@@ -322,18 +353,22 @@ static int redrive_named_queue(struct queues_command *command, bool only_lists, 
                                       .chosen = chosen,
                                       .after = command->after != NULL ? &after : NULL,
                                       .discards = discards,
+                                      .only_lists = only_lists,
                                       .is_dry_run = only_lists || command->cli.dry_run};
     char topic[QUEUE_TOPIC_BYTES];
 
     if (read_chosen_letters(&command->cli, chosen, &options.chosen_count) != CLI_OK ||
         (command->after != NULL && read_letter_position(&command->cli, command->after, &after) != CLI_OK))
         return CLI_USAGE;
+    if (options.chosen_count > 0 && (command->where != NULL || command->reason != NULL))
+        return cli_usage(&command->cli,
+                         "choose the dead letters either by position, or with --where and --reason");
     if (command->doubt != NULL && !redrive_doubt_parse(str_of(command->doubt), &options.doubt))
         return cli_usage(&command->cli, "--in-doubt takes stop, send or skip");
     if (queues_open(command) != CLI_OK)
         return CLI_FAILED;
     options.dead_letter_topic = queue_topic_name(options.topic, QUEUE_DEAD, topic);
-    return redrive_queue(&command->cli, &options);
+    return redrive_queue(command, &options);
 }
 
 int queues_dead_letters(void *arg)
@@ -350,7 +385,8 @@ int queues_discard(void *arg)
 {
     struct queues_command *command = arg;
 
-    if (command->takes_all == (command->cli.argc > 2))
-        return cli_usage(&command->cli, "give either the positions of dead letters, or --all");
+    if (command->takes_all == (command->cli.argc > 2 || command->where != NULL || command->reason != NULL))
+        return cli_usage(&command->cli,
+                         "give either the positions of dead letters, --where, --reason, or --all");
     return redrive_named_queue(command, false, true);
 }

@@ -11,6 +11,7 @@
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
 #include "protocol/ops/queue/job_fields.h"
+#include "protocol/ops/redrive/letter_filter.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -20,7 +21,7 @@
 #define ATTEMPT_MS       10000 /* after this time the leader or coordinator is looked up again */
 
 static const char redrive_usage[] =
-    "usage: penstock redrive DEAD_LETTER_TOPIC TOPIC [--dry-run] [--share GROUP] [-c N] [--rate N]\n"
+    "usage: penstock redrive DEAD_LETTER_TOPIC TOPIC [--dry-run] [--share GROUP] [OPTION]...\n"
     "\n"
     "Appends the dead letters that came from TOPIC to their partitions of TOPIC again, without the\n"
     "__dlq.errors. headers. Every group that reads TOPIC gets them. If a dead letter is not a copy, its\n"
@@ -32,6 +33,7 @@ static const char redrive_usage[] =
 
 static const char redrive_examples[] =
     "  penstock topics create dlq.orders && penstock redrive dlq.orders orders --dry-run\n"
+    "  penstock redrive dlq.orders orders --reason timeout --where 'total > 100'\n"
     "  penstock redrive dlq.orders orders --share workers -c 100 --rate 20\n";
 
 struct redrive_command {
@@ -40,13 +42,28 @@ struct redrive_command {
     const char *share_group;
     const char *progress_group;
     const char *doubt;
-    bool lists_jobs; /* for `penstock queues dead-letters` */
+    const char *where, *reason;
+    struct deserializers deserializers;
     struct cli_sender sender;
 };
+
+static bool take_letter_format(void *arg, const char *value)
+{
+    struct redrive_command *command = arg;
+
+    return deserializers_choose(&command->deserializers, &command->cli, value);
+}
 
 static const struct cli_flag redrive_flags[] = {
     {0, "share", "GROUP", CLI_TEXT(struct redrive_command, share_group), NULL,
      "send only the dead letters of this share group; the others stay for a later run"},
+    {0, "where", "CONDITION", CLI_TEXT(struct redrive_command, where), NULL,
+     "send only the dead letters whose record matches, as in consume --where; the others stay"},
+    {0, "reason", "TEXT", CLI_TEXT(struct redrive_command, reason), NULL,
+     "send only the dead letters whose failure contains this text"},
+    {'s', "decode", "FORMAT", CLI_EACH(take_letter_format), NULL, "as for consume, with --where"},
+    {0, "registry", "URL", CLI_TEXT(struct redrive_command, deserializers.registry), NULL,
+     "as for consume, with --where"},
     {'c', "count", "N", CLI_NUMBER(struct redrive_command, options.count_max, 1, INT64_MAX), NULL,
      "stop after N records"},
     {0, "rate", "N", CLI_NUMBER(struct redrive_command, options.rate, 1, REDRIVE_RATE_MAX), NULL,
@@ -81,15 +98,20 @@ static void print_failure_reason(const struct dead_letter *letter, FILE *out)
     cli_print_escaped(out, letter->reason, "");
 }
 
-static void add_dead_job_row(const struct cli *cli, const struct redrive_item *item)
+static void add_dead_job_row(struct redrive_command *command, const struct redrive_item *item)
 {
-    struct str body =
-        item->record == NULL ? STR_LITERAL("(the job is no longer stored)") : item->record->value;
+    const struct cli *cli = &command->cli;
+    struct str body = item->record == NULL
+                          ? STR_LITERAL("(the job is no longer stored)")
+                          : deserializers_show(&command->deserializers, command->options.topic.at,
+                                               item->partition, item->record, RECORD_VALUE);
     bool is_cut = body.length > SHOWN_BODY_BYTES && cli_terminal_width(stdout) > 0;
     char position[LETTER_POSITION_BYTES];
 
     if (cli->json)
         dead_job_put(item, SIZE_MAX, table_json());
+    if (cli->json && item->record != NULL && body.at != item->record->value.at)
+        json_put_text(table_json(), "decoded_body", body);
     table_str(letter_position_format(item, position));
     table_time(item->time_ms);
     table_number(item->origin.delivery_count);
@@ -102,11 +124,11 @@ static void add_dead_job_row(const struct cli *cli, const struct redrive_item *i
 
 static bool print_redrive_item(void *arg, const struct redrive_item *item)
 {
-    const struct redrive_command *command = arg;
+    struct redrive_command *command = arg;
 
-    if (command->lists_jobs) {
+    if (command->options.only_lists) {
         if (item->state != REDRIVE_DUPLICATE)
-            add_dead_job_row(&command->cli, item);
+            add_dead_job_row(command, item);
         return true;
     }
     if (command->cli.json) {
@@ -123,16 +145,24 @@ static bool print_redrive_item(void *arg, const struct redrive_item *item)
     return true;
 }
 
+static void end_outcome_line(const struct redrive_result *result)
+{
+    if (result->unmatched > 0)
+        printf("; %" PRId64 " %s", result->unmatched,
+               result->unmatched == 1 ? "does not match, and stays" : "do not match, and stay");
+    puts(result->has_more ? "; more are left" : "");
+}
+
 static void print_redriven(const struct redrive_command *command, const struct redrive_result *result)
 {
     const struct redrive_options *options = &command->options;
     struct buf *json;
 
     if (!command->cli.json) {
-        cli_printf(stdout, "%s %" PRId64 " back to %.*s, %s %" PRId64 "%s\n",
+        cli_printf(stdout, "%s %" PRId64 " back to %.*s, %s %" PRId64,
                    options->is_dry_run ? "would send" : "sent", result->sent, STR_FORMAT(options->topic),
-                   options->is_dry_run ? "and skip" : "skipped", result->skipped,
-                   result->has_more ? "; more are left" : "");
+                   options->is_dry_run ? "and skip" : "skipped", result->skipped);
+        end_outcome_line(result);
         if (options->is_dry_run && result->missing > 0 && !options->skips_missing)
             cli_printf(stdout, "without --skip-missing, a run stops at the first missing original\n");
         return;
@@ -141,6 +171,7 @@ static void print_redriven(const struct redrive_command *command, const struct r
     json_put_text(json, "topic", options->topic);
     json_put_number(json, "sent", result->sent);
     json_put_number(json, "skipped", result->skipped);
+    redrive_put_left_out(options, result, json);
     if (options->is_dry_run)
         json_put_bool(json, "dry_run", true);
     if (result->has_more)
@@ -160,13 +191,15 @@ static void print_discarded(const struct redrive_command *command, const struct 
     if (!command->cli.json) {
         if (result->sent > 0)
             printf("sent %" PRId64 " back, which an interrupted redrive had begun to send\n", result->sent);
-        printf("discarded %" PRId64 "%s\n", result->discarded, result->has_more ? "; more are left" : "");
+        printf("discarded %" PRId64, result->discarded);
+        end_outcome_line(result);
         return;
     }
     json = json_line_begin();
     json_put_number(json, "discarded", result->discarded);
     if (result->sent > 0)
         json_put_number(json, "sent", result->sent);
+    redrive_put_left_out(&command->options, result, json);
     json_put_bool(json, "more", result->has_more);
     json_line_end(stdout);
 }
@@ -194,12 +227,36 @@ static void report_redrive_failure(const struct redrive_command *command, const 
         cli_error(cli, "it %s; the next run continues from there", done);
 }
 
+/* Returns whether the condition has decided on every dead letter. */
+static bool report_letter_filter(const struct redrive_command *command, const struct redrive_result *result)
+{
+    const struct record_where *where = command->options.filter->where;
+    struct str absent = record_where_absent_field(where), unlike = record_where_unlike_field(where);
+    const struct cli *cli = &command->cli;
+    bool explains = result->sent + result->discarded == 0 && !cli->quiet;
+
+    if (result->untested > 0)
+        cli_error(cli,
+                  "--where cannot test %" PRId64 " of the dead letters, such as %d:%" PRId64
+                  ", and has left them out; they are not JSON, or cannot be decoded",
+                  result->untested, result->first_untested.partition, result->first_untested.offset);
+    if (explains && !str_is_null(absent))
+        cli_error(cli, "no dead letter that was tested has the field %.*s", STR_FORMAT(absent));
+    else if (explains && !str_is_null(unlike))
+        cli_error(cli,
+                  "%.*s could not be compared in any dead letter, because its values are of another kind",
+                  STR_FORMAT(unlike));
+    if (explains && command->where != NULL && strstr(command->where, "reason") != NULL)
+        cli_error(cli, "--where looks at the record; to choose by its failure, use --reason TEXT");
+    return result->untested == 0;
+}
+
 static int run_connected_redrive(struct redrive_command *command)
 {
     struct cli *cli = &command->cli;
     struct redrive_options *options = &command->options;
     const struct redrive_host host = {&real_clock, &command->sender.base, NULL,
-                                      cli->quiet && !command->lists_jobs ? NULL : print_redrive_item,
+                                      cli->quiet && !options->only_lists ? NULL : print_redrive_item,
                                       command};
     const struct sigaction action = {.sa_handler = on_redrive_interrupt,
                                      .sa_flags = (int)SA_RESETHAND | SA_RESTART};
@@ -213,7 +270,7 @@ static int run_connected_redrive(struct redrive_command *command)
     command->sender.base.wait = wait_unless_interrupted;
     sigaction(SIGINT, &action, NULL);
     sigaction(SIGTERM, &action, NULL);
-    if (command->lists_jobs)
+    if (options->only_lists)
         table_begin(cli, "*POSITION,TIME,>ATTEMPT,+JOB,FAILURE");
     is_done = redrive_run(&host, options, &result);
     table_end();
@@ -221,15 +278,61 @@ static int run_connected_redrive(struct redrive_command *command)
         report_redrive_failure(command, &result);
         return CLI_FAILED;
     }
-    if (!command->lists_jobs && (!cli->quiet || options->is_dry_run))
+    if (!options->only_lists && (!cli->quiet || options->is_dry_run))
         (options->discards ? print_discarded : print_redriven)(command, &result);
-    return atomic_load(&is_redrive_interrupted) ? CLI_FAILED : CLI_OK;
+    if (options->filter != NULL && !report_letter_filter(command, &result))
+        return CLI_FAILED;
+    return atomic_load(&is_redrive_interrupted) || command->deserializers.failures > 0 ? CLI_FAILED : CLI_OK;
 }
 
-int redrive_queue(const struct cli *cli, const struct redrive_options *options)
+static int open_letter_condition(struct redrive_command *command, struct letter_filter *filter)
 {
-    return run_connected_redrive(
-        &(struct redrive_command){*cli, *options, .lists_jobs = options->is_dry_run && !cli->dry_run});
+    struct deserializers *chosen = &command->deserializers;
+    char reason[FILTER_REASON_BYTES] = "where: the expression is empty";
+    enum pst_status status = record_where_parse(str_of(command->where), &filter->where, reason);
+
+    if (status == PST_NOMEM) {
+        cli_error(&command->cli, "out of memory");
+        return CLI_FAILED;
+    }
+    if (status != PST_OK || filter->where == NULL)
+        return cli_usage(&command->cli, "--%s", reason);
+    filter->decoder->cache = deserializers_registry(chosen, &command->cli);
+    filter->decoder->has_no_miss_limit = true; /* or bad records would make a good one untestable */
+    for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++)
+        if (chosen->names[part] != NULL)
+            filter->decoder->formats[part] = chosen->decoder.formats[part];
+    decoder_set_topic(filter->decoder, command->options.topic);
+    return CLI_OK;
+}
+
+static int run_filtered_redrive(struct redrive_command *command)
+{
+    struct decoder decoder; /* unlike that of the table, it does not depend on the terminal */
+    struct letter_filter filter = {.reason = str_of(command->reason), .decoder = &decoder};
+    int code = deserializers_open_for_output(&command->deserializers, &command->cli);
+
+    decoder_init(&decoder, NULL, "no schema registry is known; add --registry URL");
+    if (code == CLI_OK && command->reason != NULL && command->reason[0] == '\0')
+        code = cli_usage(&command->cli, "--reason needs a text");
+    if (code == CLI_OK && command->where != NULL)
+        code = open_letter_condition(command, &filter);
+    if (command->where != NULL || command->reason != NULL)
+        command->options.filter = &filter;
+    if (code == CLI_OK)
+        code = run_connected_redrive(command);
+    command->options.filter = NULL;
+    record_where_free(filter.where);
+    decoder_free(&decoder);
+    deserializers_close(&command->deserializers);
+    return code;
+}
+
+int redrive_queue(const struct queues_command *queue, const struct redrive_options *options)
+{
+    return run_filtered_redrive(&(struct redrive_command){queue->cli, *options, .where = queue->where,
+                                                          .reason = queue->reason,
+                                                          .deserializers = queue->deserializers});
 }
 
 static int run_redrive(struct redrive_command *command)
@@ -250,7 +353,7 @@ static int run_redrive(struct redrive_command *command)
     if (!cli_connect(cli) || !cli_partition_count(cli, cli->argv[1], &count) ||
         !cli_partition_count(cli, cli->argv[0], &count))
         return CLI_FAILED;
-    return run_connected_redrive(command);
+    return run_filtered_redrive(command);
 }
 
 int cli_redrive(int argc, char **argv)

@@ -6,7 +6,7 @@ import { SettleDeadLetters, describeShortfall, planSettling } from './queue_acti
 import { PartPreview } from './record_view.js';
 import { NONE, ago, count, plural } from './text.js';
 
-/** @typedef {{topic?: string, share_group?: string}} Choice  Where the dead letters came from. */
+/** @typedef {{topic?: string, share_group?: string, where?: string, reason?: string}} Choice  Where the dead letters came from, and which of them count. */
 
 const SKIPPED = { duplicate: 'duplicate', missing: 'original is gone' };
 const DOUBT = { stop: 'Stop', send: 'Send it, perhaps twice', skip: 'Skip it' };
@@ -94,7 +94,7 @@ function Redrive({ name, choice, onClose }) {
   };
   return html`<${Dialog} title="Redrive" onClose=${onClose}>
     <form onSubmit=${submit}>
-      <p>This sends ${choice.share_group ? html`the dead letters of <b>${choice.share_group}</b>` : 'all dead letters'} back to <b>${choice.topic}</b>. Every group that reads that topic gets them again.</p>
+      <p>This sends ${choice.share_group ? html`the dead letters of <b>${choice.share_group}</b>` : 'all dead letters'}${(choice.where || choice.reason) && ' that match the filter'} back to <b>${choice.topic}</b>. Every group that reads that topic gets them again.</p>
       <${Field} label="Records at most"><input type="number" min="1" placeholder="all" ...${bind('count')} /><//>
       <${Field} label="Records per second"><input type="number" min="1" placeholder="no limit" ...${bind('rate')} /><//>
       <label class="check"><input type="checkbox" checked=${form.skip_missing} onChange=${() => change({ skip_missing: !form.skip_missing })} /> Skip dead letters whose original is gone</label>
@@ -113,9 +113,27 @@ function Redrive({ name, choice, onClose }) {
 /** @param {Api['DeadLetter']} row */
 const positionOf = (row) => `${row.partition}:${row.offset}`;
 
+/** @param {{onFilter: (filter: Choice) => void}} props */
+function LetterFilter({ onFilter }) {
+  const [form, bind] = useForm({ reason: '', where: '' });
+  /** @param {Event} event */
+  const submit = (event) => {
+    event.preventDefault();
+    onFilter(Object.fromEntries(Object.entries(form).filter(([, text]) => text.trim())));
+  };
+  return html`<form class="search" onSubmit=${submit}><div class="tools">
+    <${Field} label="Reason contains"><input ...${bind('reason')} /><//>
+    <${Field} label="Condition"><input placeholder="total > 100" ...${bind('where')} /><//>
+    <button>Filter</button>
+  </div></form>`;
+}
+
 /** The list is also read again when `total` changes.
  * @param {{name: string, choice: Choice, isQueue?: boolean, total?: number}} props */
-export function Unsent({ name, choice, isQueue, total }) {
+export function Unsent({ name, choice: source, isQueue, total }) {
+  const [filter, setFilter] = useState({});
+  const isFiltered = Object.keys(filter).length > 0;
+  const choice = { ...source, ...filter };
   const may = useTopicRights(choice.topic);
   const [after, setAfter] = useState(null);
   const polled = usePolled(api`topics/${name}/dead-letters` + query({ ...choice, after }));
@@ -135,7 +153,7 @@ export function Unsent({ name, choice, isQueue, total }) {
   const open = useAction(async (/** @type {'redrive' | 'discard'} */ verb) => {
     setOutcome(null);
     if (verb === 'redrive' && chosen.length === 0) return setDialog({});
-    const settling = await planSettling(String(choice.topic), verb, chosen.length > 0 ? chosen : undefined);
+    const settling = await planSettling(String(choice.topic), verb, chosen.length > 0 ? { positions: chosen } : isFiltered ? filter : { all: true });
     if (settling.count > 0) return setDialog({ settling });
     await polled.load();
     return done(`There is nothing to ${verb}: these dead letters were already sent back or discarded, or their jobs are gone.`);
@@ -144,6 +162,11 @@ export function Unsent({ name, choice, isQueue, total }) {
   const turn = (position) => {
     setChosen([]);
     setAfter(position);
+  };
+  /** @param {Choice} next */
+  const refilter = (next) => {
+    turn(null);
+    setFilter(next);
   };
   /** @param {Api['DeadLetter']} row */
   const checkbox = (row) => {
@@ -154,16 +177,18 @@ export function Unsent({ name, choice, isQueue, total }) {
   const shown = [...(mayChoose ? [{ title: 'Choose', buttons: true, cell: checkbox }] : []), ...columns(name).filter((column) => !(isQueue && column.notInQueue))];
   useEffect(() => void polled.load(), [total]);
   /** @param {Api['DeadLetters']} list */
-  const show = ({ dead_letters: rows, more }) => html`
+  const show = ({ dead_letters: rows, more, untested }) => html`
+    ${Boolean(untested) && html`<p class="note">The condition leaves out ${plural(Number(untested), 'dead letter')} that it cannot test, for example because a value is not JSON.</p>`}
     <div class="pages">
-      <span role="status">${more && 'More than '}${plural(rows.length, after ? 'further dead letter' : 'dead letter')} not sent back</span>
+      <span role="status">${more && 'More than '}${plural(rows.length, `${after ? 'further ' : ''}${isFiltered ? 'matching ' : ''}dead letter`)} not sent back</span>
       ${after && html`<button type="button" onClick=${() => turn(null)}>First page</button>`}
       ${more && rows.length > 0 && html`<button type="button" onClick=${() => turn(positionOf(rows[rows.length - 1]))}>Next page</button>`}
-      ${rows.length > 0 && mayChoose && html`<button type="button" disabled=${open.busy} onClick=${() => open.run('discard')}>${chosen.length > 0 ? 'Discard chosen…' : 'Discard all…'}</button>`}
-      ${rows.length > 0 && may('WRITE') && html`<button type="button" class="main" disabled=${open.busy} onClick=${() => open.run('redrive')}>${chosen.length > 0 ? 'Redrive chosen…' : 'Redrive…'}</button>`}
+      ${rows.length > 0 && mayChoose && html`<button type="button" disabled=${open.busy} onClick=${() => open.run('discard')}>${chosen.length > 0 ? 'Discard chosen…' : isFiltered ? 'Discard matching…' : 'Discard all…'}</button>`}
+      ${rows.length > 0 && may('WRITE') && html`<button type="button" class="main" disabled=${open.busy} onClick=${() => open.run('redrive')}>${chosen.length > 0 ? 'Redrive chosen…' : isFiltered ? 'Redrive matching…' : 'Redrive…'}</button>`}
     </div>
     ${rows.length > 0 && html`<${Table} caption="Dead letters" columns=${shown} rows=${rows} id=${positionOf} />`}`;
   return html`
+    ${(isFiltered || after || polled.data?.dead_letters.length > 0) && html`<${LetterFilter} onFilter=${refilter} />`}
     <${Refused} problem=${open.problem} />
     ${outcome && html`<p class="note" role="status">${outcome}</p>`}
     <${Loaded} from=${polled}>${show}<//>

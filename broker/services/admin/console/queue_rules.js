@@ -44,10 +44,17 @@ const RULES = [
   { name: 'max_running', label: 'Running at most', hint: 'In each partition', ...NUMBER },
 ];
 
+/** @type {{name: 'from' | 'where', label: string, hint: string}[]} */
+const SUBSCRIPTION = [
+  { name: 'from', label: 'Subscribe to topic', hint: 'Each of its records becomes a job, including those that it already has' },
+  { name: 'where', label: 'Only records where', hint: "A condition on the headers and the key, such as header.region = 'eu'" },
+];
+
 /** @param {{rules: Api['QueueRules']}} props */
 export const Rules = ({ rules }) => html`<dl class="facts">
   ${RULES.map(({ name, label, show }) => html`<div><dt>${label}</dt><dd>${rules[name] == null ? NONE : show(rules[name])}</dd></div>`)}
   <div><dt>Order</dt><dd>${rules.ordered == null ? NONE : rules.ordered ? 'by key' : 'any'}</dd></div>
+  ${SUBSCRIPTION.map(({ name, label }) => rules[name] && html`<div><dt>${label}</dt><dd>${rules[name]}</dd></div>`)}
 </dl>`;
 
 /** @type {(before?: number, after?: number) => boolean} */
@@ -69,7 +76,7 @@ function reword(problem) {
 export function QueueForm({ queue, onDone, onClose }) {
   const rules = queue?.rules ?? {};
   const texts = Object.fromEntries(RULES.map(({ name, write }) => [name, rules[name] == null ? '' : write(rules[name])]));
-  const [initial] = useState({ ...texts, name: queue?.name ?? '', ordered: rules.ordered ?? false });
+  const [initial] = useState({ ...texts, name: queue?.name ?? '', ordered: rules.ordered ?? false, from: rules.from ?? '', where: rules.where ?? '' });
   const [form, bind, change] = useForm(initial);
   const [warned, setWarned] = useState(null);
   const act = async () => {
@@ -78,6 +85,8 @@ export function QueueForm({ queue, onDone, onClose }) {
     const body = Object.fromEntries(changed.map(({ name, parse }) => [name, parse(form[name])]));
     const name = form.name.trim();
     if (form.ordered !== initial.ordered) body.ordered = form.ordered;
+    for (const { name: field } of SUBSCRIPTION) if (form[field].trim() !== initial[field]) body[field] = form[field].trim();
+    if (queue?.subscription_problem) body.from ??= rules.from; // takes the subscription over
     if (/^\.{0,2}$/.test(name)) throw new Error(`"${name}" cannot be the name of a queue. Use letters, digits, dots, hyphens and underscores.`);
     if (!queue && (await exists(name))) throw new Error(`The queue ${name} exists already. Open it to edit its rules.`);
     if (warned !== form && (isShorter(rules.retention_ms, body.retention_ms) || isShorter(rules.dead_retention_ms, body.dead_retention_ms))) {
@@ -91,6 +100,7 @@ export function QueueForm({ queue, onDone, onClose }) {
   return html`<${FormDialog} title=${queue ? 'Edit rules' : 'Create a queue'} button=${queue ? save : 'Create'} act=${act} onClose=${onClose}>
     ${!queue && html`<${Field} label="Name"><input required ...${bind('name')} /><//>`}
     ${RULES.map(({ name, label, hint, type }) => html`<${Field} label=${label} hint=${hint}><input type=${type} placeholder=${queue ? 'unchanged' : 'default'} ...${bind(name)} /><//>`)}
+    ${SUBSCRIPTION.map(({ name, label, hint }) => html`<${Field} label=${label} hint=${hint}><input placeholder="none" ...${bind(name)} /><//>`)}
     <label class="check"><input type="checkbox" checked=${form.ordered} onChange=${() => change({ ordered: !form.ordered })} /> Run jobs with the same key in order</label>
     ${warned === form && html`<p class="note" role="alert">With a shorter time to keep them, the broker permanently deletes older dead letters, and turns older jobs into dead letters.</p>`}
   <//>`;

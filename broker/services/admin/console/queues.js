@@ -47,12 +47,13 @@ export function Queues({ values }) {
 }
 
 /** @param {Api['Queue'] & {mayRead: boolean}} props */
-function QueueBody({ name, complete, blocked, paused, status, rules, mayRead }) {
+function QueueBody({ name, complete, blocked, paused, subscription_problem, status, rules, mayRead }) {
   const mayDead = useTopicRights(`${name}.dead`);
   const { shows_records } = useDaemon();
   return html`
     ${!complete && html`<p class="note">A part of this queue is missing. Save its rules to complete it, or delete it.</p>`}
     ${blocked && html`<p class="note">Delayed jobs or dead letters wait, because the queue's creator has lost a permission. Save its rules to take it over.</p>`}
+    ${subscription_problem && html`<p class="note">This queue gets no jobs from ${rules.from}: ${subscription_problem}.</p>`}
     ${paused && html`<p class="note">This queue is paused. It takes new jobs, but its workers get none.</p>`}
     ${complete && html`<${NoWorker} name=${name} running=${status.running} />`}
     <dl class="numbers">${FIGURES.map(({ title, hint, of }) => html`<${Tile} name=${title} hint=${hint}>${of(status)}<//>`)}</dl>
