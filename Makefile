@@ -353,7 +353,8 @@ EXAMPLE_BIN := $(patsubst client/%.c,$(BUILD)/%,$(wildcard client/examples/*.c))
 $(EXAMPLE_BIN): $(BUILD)/%: client/%.c $(CLIENT_SO)
 	@mkdir -p $(@D)
 	$(call say,LINK)
-	$(Q)$(CC) -Iclient/include $(WARNINGS) $(MODE) $(CFLAGS) -o $@ $^ $(ALL_LDFLAGS) -Wl,-rpath,'$$ORIGIN/..'
+	$(Q)$(CC) -Iclient/include $(WARNINGS) $(MODE) $(CFLAGS) -o $@ $^ $(ALL_LDFLAGS) $(EXAMPLE_LIBS) -Wl,-rpath,'$$ORIGIN/..'
+$(BUILD)/examples/event_loop: private EXAMPLE_LIBS := -levent_core
 
 .PHONY: examples
 examples: $(EXAMPLE_BIN) ## build the library's examples in client/examples

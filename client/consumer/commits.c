@@ -83,6 +83,9 @@ static void note_commit_result(struct group_client *group, const struct pending_
         if (it->outcome.code == PST_ERR_NONE && cursor != NULL)
             cursor->committed = it->offset;
     }
+    if (failed != NULL && pending->is_last && pending->is_new)
+        error_set(&consumer->last_commit_error, failed->outcome.code, "%.100s-%d: %.100s", failed->topic,
+                  failed->partition, failed->outcome.text);
     consumer->stats.commits += failed == NULL;
     consumer->stats.failed_commits += failed != NULL;
     pthread_mutex_unlock(&consumer->lock);
@@ -107,6 +110,7 @@ static void settle_commit(struct group_client *group, struct pending_commit *pen
     bool forgotten = !pending->waited_for && pending->on_commit == NULL;
 
     list_remove(&pending->link);
+    group->last_commits -= pending->is_last;
     pending->code = code == PST_ERR_NONE && pending->omits_seek ? PST_ERR_NO_OFFSET : code;
     note_commit_result(group, pending);
     if (forgotten) {
@@ -148,7 +152,8 @@ struct commit_request {
 static bool fill_commit(struct request *base, int16_t version, struct arena *arena, void *message)
 {
     const struct commit_request *request = CONTAINER_OF(base, struct commit_request, request);
-    struct group_identity identity = group_client_identity(request->group);
+    struct group_identity identity = group_client_identity(
+        request->group, request->pending->is_of_member || request->group->consumer->is_member);
 
     if (version < 7)
         identity.instance_id = NULL;
@@ -340,7 +345,8 @@ struct offset_fetch {
 static bool fill_committed_fetch(struct request *base, int16_t version, struct arena *arena, void *message)
 {
     const struct offset_fetch *offset_fetch = CONTAINER_OF(base, struct offset_fetch, request);
-    struct group_identity identity = group_client_identity(offset_fetch->group);
+    struct group_identity identity =
+        group_client_identity(offset_fetch->group, offset_fetch->group->consumer->is_member);
     struct pst_partition_name *names = arena_array(arena, offset_fetch->parts.count, sizeof *names);
 
     if (names == NULL)
@@ -465,7 +471,7 @@ int64_t group_client_fetch_offsets(struct group_client *group, int64_t now_us)
     int64_t next_us = INT64_MAX;
     struct offset_fetch *offset_fetch;
 
-    if (group->offset_fetch != NULL)
+    if (group->offset_fetch != NULL || group->last_commits > 0)
         return INT64_MAX;
     pthread_mutex_lock(&consumer->lock);
     offset_fetch = collect_committed_fetch(group, now_us, &next_us);

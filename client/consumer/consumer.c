@@ -557,7 +557,8 @@ void pst_consumer_free(struct pst_consumer *consumer)
     /* The last poll's records stay unfinished, because the application may have failed on them. */
     consumer->last_read = NULL;
     pthread_mutex_unlock(&consumer->lock);
-    pst_consumer_close(consumer, CLOSE_MS, NULL);
+    if (!consumer->closed)
+        pst_consumer_close(consumer, CLOSE_MS, NULL);
     reactor_run(&consumer->client->reactor, detach, consumer);
     consumer_drop_kept(consumer);
     chunk_free(consumer, consumer->current);

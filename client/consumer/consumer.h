@@ -84,11 +84,12 @@ struct pst_consumer {
     bool is_waiting;          /* the application's thread waits for marks or positions */
     struct list chunks;
     size_t queued_bytes;
-    size_t paused_bytes;             /* the part of queued_bytes that belongs to paused partitions */
-    size_t prefetch_bytes;           /* the sum of the channels' fetch_bytes */
-    unsigned dry_spells;             /* how often a poll has found no records */
-    bool throttled;                  /* nothing is fetched, because the prefetch limit is reached */
-    struct pst_consumer_stats stats; /* only the counters */
+    size_t paused_bytes;                /* the part of queued_bytes that belongs to paused partitions */
+    size_t prefetch_bytes;              /* the sum of the channels' fetch_bytes */
+    unsigned dry_spells;                /* how often a poll has found no records */
+    bool throttled;                     /* nothing is fetched, because the prefetch limit is reached */
+    struct pst_consumer_stats stats;    /* only the counters */
+    struct pst_error last_commit_error; /* for pst_consumer_close; its code may be 0 */
     _Atomic bool wake_posted;
     struct mail wake;
     _Atomic bool wakeup_pending; /* pst_consumer_wakeup was called, and no poll has returned since */
@@ -246,8 +247,14 @@ bool consumer_membership_is_stale(const struct pst_membership *group);
 /* Applies assignment changes and runs callbacks.  The poll returns any error, with *ret_topic. */
 pst_err_t consumer_handle_events(struct pst_consumer *consumer, const char **ret_topic,
                                  struct pst_error *error);
-/* With enable.auto.commit, commits before partitions are given up.  Fails only if progress is lost. */
+/* With enable.auto.commit, commits before partitions are given up.  Fails only if progress is lost.  With a
+ * timeout of 0, the commit runs in the background, and the group gets the partitions when it has ended. */
 pst_err_t consumer_commit_last(struct pst_consumer *consumer, int64_t timeout_ms, struct pst_error *error);
+/* Returns the timeout of that commit in a call that has none of its own. */
+static inline int64_t consumer_last_commit_ms(const struct pst_consumer *consumer)
+{
+    return consumer->ready.is_open ? 0 : client_option(consumer->client, OPTION_REQUEST_TIMEOUT);
+}
 void consumer_drop_events(struct pst_consumer *consumer);
 
 #endif

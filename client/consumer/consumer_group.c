@@ -116,6 +116,7 @@ static void start_commit(void *arg)
     struct commit_start *start = arg;
 
     start->pending->losses = start->group->membership.losses;
+    start->group->last_commits += start->pending->is_last;
     list_push_back(&start->group->commits, &start->pending->link);
     group_client_pump(start->group);
 }
@@ -249,6 +250,14 @@ pst_err_t consumer_commit_last(struct pst_consumer *consumer, int64_t timeout_ms
     if (pending == NULL)
         return error_set_code(error, PST_ERR_NO_MEMORY);
     pending->emits_failure = pending->is_new;
+    if (timeout_ms <= 0 && timeout_ms != PST_TIMEOUT_INFINITE && pending->count > 0) {
+        pending->is_last = true;
+        pending->is_of_member = consumer->is_member;
+        begin_commit(
+            consumer, pending,
+            call_deadline_us(consumer->client, client_option(consumer->client, OPTION_REQUEST_TIMEOUT)));
+        return seek_code;
+    }
     if (pending->is_new)
         code = commit_and_wait(consumer, pending, deadline_us, error);
     else /* it keeps the offsets from expiring, and follows any commit that is in flight */
@@ -362,7 +371,7 @@ static void end_change(void *arg)
 {
     struct change_end *end = arg;
 
-    membership_change_done(&end->group->membership, end->number, client_now_us(end->group->client));
+    end->group->applied_change = end->number;
     group_client_pump(end->group);
 }
 
@@ -374,8 +383,7 @@ static void apply_assignment_change(struct pst_consumer *consumer, enum membersh
 
     if (list_assigned(consumer, &assigned) && partition_list_add_rest(&gone, &assigned, owned) &&
         partition_list_add_rest(&fresh, owned, &assigned)) {
-        give_up_partitions(consumer, &gone, change == CHANGE_LOSE,
-                           client_option(consumer->client, OPTION_REQUEST_TIMEOUT), NULL);
+        give_up_partitions(consumer, &gone, change == CHANGE_LOSE, consumer_last_commit_ms(consumer), NULL);
         if (change == CHANGE_TAKE) {
             consumer->is_rebalancing = true;
             add_fresh_partitions(consumer, &fresh);
@@ -520,7 +528,7 @@ pst_err_t pst_consumer_subscribe(struct pst_consumer *consumer, const char *cons
         return PST_ERR_NONE;
     code = client_check_blocking(consumer->client, error);
     if (code == PST_ERR_NONE)
-        give_up_all(consumer, client_option(consumer->client, OPTION_REQUEST_TIMEOUT), NULL);
+        give_up_all(consumer, consumer_last_commit_ms(consumer), NULL);
     return code;
 }
 
@@ -537,18 +545,32 @@ pst_err_t pst_consumer_subscribe_pattern(struct pst_consumer *consumer, const ch
     return subscribe(consumer, &args, on_rebalance, arg, error);
 }
 
-/* Returns false if the deadline passes first. */
-static bool await_leave(struct pst_consumer *consumer, int64_t deadline_us)
+/* Returns false if the deadline passes first.  Otherwise sets the error of a last commit in the background.
+ */
+static bool await_leave(struct pst_consumer *consumer, int64_t deadline_us, struct pst_error *ret)
 {
+    bool has_left;
+
     pthread_mutex_lock(&consumer->lock);
     while (!consumer->has_left && client_now_us(consumer->client) < deadline_us)
         monotonic_cond_wait(&consumer->arrived, &consumer->lock, deadline_us);
+    has_left = consumer->has_left;
+    ready_fd_set(&consumer->ready, false);
+    *ret = consumer->last_commit_error;
     pthread_mutex_unlock(&consumer->lock);
-    return consumer->has_left;
+    return has_left;
+}
+
+static void set_last_commit_error(struct pst_consumer *consumer, const struct pst_error *error)
+{
+    pthread_mutex_lock(&consumer->lock);
+    consumer->last_commit_error = *error;
+    pthread_mutex_unlock(&consumer->lock);
 }
 
 pst_err_t pst_consumer_close(struct pst_consumer *consumer, int64_t timeout_ms, struct pst_error *error)
 {
+    struct pst_error first = {0}, last = {0};
     int64_t deadline_us;
     struct list commits;
     bool left = true;
@@ -557,27 +579,35 @@ pst_err_t pst_consumer_close(struct pst_consumer *consumer, int64_t timeout_ms, 
     if (consumer == NULL || consumer->in_callback)
         return error_set(error, PST_ERR_INVALID_ARGUMENT,
                          "the consumer is NULL, or the call comes from its rebalance callback");
-    if (consumer->closed)
-        return PST_ERR_NONE;
     code = client_check_blocking(consumer->client, error);
     if (code != PST_ERR_NONE)
         return code;
     deadline_us = call_deadline_us(consumer->client, timeout_ms);
-    consumer_drop_kept(consumer);
-    code = give_up_all(consumer, timeout_ms, error);
+    if (!consumer->closed) {
+        consumer_drop_kept(consumer);
+        set_last_commit_error(consumer, &first);
+        if (give_up_all(consumer, timeout_ms, &first) != PST_ERR_NONE)
+            set_last_commit_error(consumer, &first);
+    }
     if (consumer->group != NULL) {
-        left = await_leave(consumer, deadline_us);
+        left = await_leave(consumer, deadline_us, &last);
         pthread_mutex_lock(&consumer->lock);
         take_commits(consumer, &commits);
         pthread_mutex_unlock(&consumer->lock);
         run_commit_callbacks(consumer, &commits);
     }
     consumer->closed = true;
-    return left || code != PST_ERR_NONE
-               ? code
-               : error_set(error, PST_ERR_TIMED_OUT,
-                           "timed out leaving the group; the coordinator removes the member when its "
-                           "session expires");
+    if (first.code != PST_ERR_NONE)
+        return error_set(error, first.code, "%s", first.text);
+    if (!left)
+        return error_set(error, PST_ERR_TIMED_OUT,
+                         "timed out leaving the group; the coordinator removes the member when its "
+                         "session expires");
+    if (last.code == PST_ERR_NONE)
+        return PST_ERR_NONE;
+    /* PST_ERR_TIMED_OUT would ask for another repeat. */
+    return error_set(error, last.code == PST_ERR_TIMED_OUT ? KAFKA_REQUEST_TIMED_OUT : last.code, "%s",
+                     last.text);
 }
 
 /* ---- queries ---- */
@@ -632,7 +662,7 @@ struct identity_query {
 static void copy_group_identity(void *arg)
 {
     struct identity_query *query = arg;
-    struct group_identity identity = group_client_identity(query->group);
+    struct group_identity identity = group_client_identity(query->group, query->group->consumer->is_member);
 
     query->result->identity =
         (struct pst_membership){.group_id = query->result->group_id,

@@ -138,7 +138,7 @@ pst_err_t pst_consumer_incremental_unassign(struct pst_consumer *consumer,
     }
     if (code != PST_ERR_NONE || count == 0)
         return code;
-    consumer_commit_last(consumer, client_option(consumer->client, OPTION_REQUEST_TIMEOUT), NULL);
+    consumer_commit_last(consumer, consumer_last_commit_ms(consumer), NULL);
     consumer_unassign(consumer, partitions, count);
     consumer_wake(consumer);
     return PST_ERR_NONE;

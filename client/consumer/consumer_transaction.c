@@ -25,6 +25,7 @@ static struct transaction copy_transaction(struct pst_producer *producer)
     pthread_mutex_lock(&producer->lock);
     copy.state = producer->transaction.state;
     copy.needs_rewind = producer->transaction.needs_rewind;
+    copy.has_refused = producer->transaction.has_refused;
     copy.has_own_offsets = producer->transaction.has_own_offsets;
     pthread_mutex_unlock(&producer->lock);
     return copy;
@@ -68,6 +69,14 @@ static int64_t left_ms(const struct pst_producer *producer, int64_t deadline_us)
                                     : max_i64(0, (deadline_us - client_now_us(producer->client)) / 1000);
 }
 
+/* The consumer, which may have another client and outlive the producer, cannot signal the producer's
+ * descriptor.  So a timer does. */
+static pst_err_t ask_for_repeat(struct pst_producer *producer, const char *text, struct pst_error *error)
+{
+    transaction_remind(producer, FLUSH_INTERVAL_US);
+    return error_set(error, PST_ERR_TIMED_OUT, "%s", text);
+}
+
 /* Delivery callbacks may be what marks records, and the workers go on producing during the wait.  Their
  * records would stay in a batch for linger.ms, and after pst_producer_fd only this thread runs the callbacks.
  * So the wait flushes the producer again and again. */
@@ -79,7 +88,7 @@ static pst_err_t await_workers(struct pst_producer *producer, struct pst_consume
 
     while (consumer_await_marks(consumer, until_us, &why) != PST_ERR_NONE) {
         if (until_us == deadline_us)
-            return error_set(error, why.code, "%s", why.text);
+            return ask_for_repeat(producer, why.text, error);
         until_us = min_i64(deadline_us, client_now_us(producer->client) + FLUSH_INTERVAL_US);
         pst_producer_flush(producer, left_ms(producer, until_us), NULL);
     }
@@ -103,7 +112,9 @@ static pst_err_t check_pending(struct pst_producer *producer, struct pst_consume
                                 error);
     if (copy_transaction(producer).needs_rewind)
         return fail_transaction(producer, KAFKA_TRANSACTION_ABORTABLE,
-                                "an earlier one was aborted without pst_transaction_abort_and_rewind", error);
+                                "an earlier one was aborted without pst_transaction_abort_and_rewind, or "
+                                "refused output during its commit",
+                                error);
     return PST_ERR_NONE;
 }
 
@@ -132,32 +143,24 @@ static bool is_lost_membership(pst_err_t code)
            code == KAFKA_STALE_MEMBER_EPOCH || code == KAFKA_REBALANCE_IN_PROGRESS;
 }
 
-static pst_err_t send_progress(struct pst_producer *producer, struct pst_consumer *consumer,
-                               const struct consumer_progress *progress, int64_t deadline_us,
-                               struct pst_error *error)
+static pst_err_t add_progress(struct pst_producer *producer, struct pst_consumer *consumer,
+                              const struct consumer_progress *progress, struct pst_error *error)
 {
     struct pst_membership *group = NULL;
     pst_err_t code = consumer_membership(consumer, &group, error);
 
-    if (group == NULL)
-        return code;
-    code = transaction_send_offsets(producer, group, progress->commits, progress->count, deadline_us, error);
+    if (group != NULL && transaction_add_offsets(producer, group, progress->commits, progress->count) == NULL)
+        code = error_set_code(error, PST_ERR_NO_MEMORY);
     pst_result_free(group);
-    if (!is_lost_membership(code))
-        return code;
-    return error_set(error, PST_ERR_REVOKED,
-                     "the transaction must be aborted: the group has rebalanced since the last poll (%s)",
-                     pst_err_name(code));
+    return code;
 }
 
 static pst_err_t add_pending_offsets(struct pst_producer *producer, struct pst_consumer *consumer,
                                      int64_t deadline_us, struct pst_error *error)
 {
     struct consumer_progress progress;
-    pst_err_t code = transaction_check_open(producer, error);
+    pst_err_t code = check_pending(producer, consumer, error); /* before the workers finish in vain */
 
-    if (code == PST_ERR_NONE) /* the workers need not finish what cannot be committed */
-        code = check_pending(producer, consumer, error);
     if (code == PST_ERR_NONE)
         code = await_workers(producer, consumer, deadline_us, error);
     if (code == PST_ERR_NONE)
@@ -165,55 +168,74 @@ static pst_err_t add_pending_offsets(struct pst_producer *producer, struct pst_c
     if (code != PST_ERR_NONE)
         return code;
     if (consumer_await_seeks(consumer, deadline_us, NULL) != PST_ERR_NONE)
-        return error_set(error, PST_ERR_TIMED_OUT, "the position after a seek is not known yet");
+        return ask_for_repeat(producer, "the position after a seek is not known yet", error);
     if (!consumer_list_progress(consumer, &progress))
         return error_set_code(error, PST_ERR_NO_MEMORY);
     if (!note_sent(consumer, &progress))
         code = fail_transaction(producer, KAFKA_TRANSACTION_ABORTABLE,
                                 "a partition of its input was deleted, or has no position now", error);
-    else if (progress.is_new || transaction_is_known(producer))
-        code = send_progress(producer, consumer, &progress, deadline_us, error);
+    else if (progress.count > 0 && (progress.is_new || transaction_is_known(producer)))
+        code = add_progress(producer, consumer, &progress, error);
     free(progress.commits);
     return code;
 }
 
-/* If the application has polled between two attempts to commit, these records stay pending. */
-static void note_committed(struct pst_consumer *consumer)
+/* If the application has polled between two attempts to commit, these records stay pending.  Returns true if
+ * there are any. */
+static bool note_committed(struct pst_consumer *consumer)
 {
+    bool has_pending = false;
+
     pthread_mutex_lock(&consumer->lock);
     for (size_t i = 0; i < consumer->cursor_count; i++) {
         struct cursor *cursor = consumer->sorted[i];
 
-        if (cursor->sent == NO_OFFSET)
-            continue;
-        cursor->is_polled = cursor->pending != NO_OFFSET && cursor->position > cursor->sent;
-        cursor->pending = cursor->is_polled ? cursor->sent : NO_OFFSET;
-        cursor->pending_epoch = -1;
-        cursor->committed = cursor->sent;
-        cursor->sent = NO_OFFSET;
+        if (cursor->sent != NO_OFFSET) {
+            cursor->is_polled = cursor->pending != NO_OFFSET && cursor->position > cursor->sent;
+            cursor->pending = cursor->is_polled ? cursor->sent : NO_OFFSET;
+            cursor->pending_epoch = -1;
+            cursor->committed = cursor->sent;
+            cursor->sent = NO_OFFSET;
+        }
+        has_pending |= cursor->pending != NO_OFFSET;
     }
     pthread_mutex_unlock(&consumer->lock);
+    return has_pending;
+}
+
+static void set_needs_rewind(struct pst_producer *producer, bool needs_rewind)
+{
+    pthread_mutex_lock(&producer->lock);
+    producer->transaction.needs_rewind = needs_rewind;
+    pthread_mutex_unlock(&producer->lock);
 }
 
 pst_err_t pst_transaction_commit_consumed(struct pst_producer *producer, struct pst_consumer *consumer,
                                           int64_t timeout_ms, struct pst_error *error)
 {
     pst_err_t code = pair_up(producer, consumer, error);
-    struct pst_error why;
+    struct pst_error why = {0};
+    bool is_running = false;
     int64_t deadline_us;
 
     if (code != PST_ERR_NONE)
         return code;
     deadline_us = call_deadline_us(producer->client, timeout_ms);
-    if (copy_transaction(producer).state != TRANSACTION_COMMITTING)
-        code = add_pending_offsets(producer, consumer, deadline_us, error);
-    if (code != PST_ERR_NONE)
-        return code;
-    code = pst_transaction_commit(producer, left_ms(producer, deadline_us), &why);
+    code = transaction_claim_commit(producer, consumer, &is_running, &why);
+    if (code == PST_ERR_NONE && !is_running)
+        code = add_pending_offsets(producer, consumer, deadline_us, &why);
+    if (code == PST_ERR_NONE)
+        code = transaction_commit(producer, consumer, deadline_us, &why);
     if (code == PST_ERR_NONE) {
-        note_committed(consumer);
+        /* What was refused may be the output of records that were polled during the commit. */
+        if (note_committed(consumer) && copy_transaction(producer).has_refused)
+            set_needs_rewind(producer, true);
         return code;
     }
+    if (is_lost_membership(code))
+        return error_set(error, PST_ERR_REVOKED,
+                         "the transaction must be aborted: the group has rebalanced since the last poll (%s)",
+                         pst_err_name(code));
     /* After a failed login only another commit can tell the outcome, so the error must be retriable. */
     if (error_is_refusal(code) && copy_transaction(producer).state == TRANSACTION_COMMITTING)
         code = PST_ERR_TRANSPORT;
@@ -256,9 +278,7 @@ pst_err_t pst_transaction_abort_and_rewind(struct pst_producer *producer, struct
     if (code != PST_ERR_NONE)
         return code;
     rewind_pending(consumer);
-    pthread_mutex_lock(&producer->lock);
-    producer->transaction.needs_rewind = false;
-    pthread_mutex_unlock(&producer->lock);
+    set_needs_rewind(producer, false);
     return PST_ERR_NONE;
 }
 
@@ -332,6 +352,7 @@ pst_err_t pst_transaction_send_offsets(struct pst_producer *producer, const stru
                                        const struct pst_commit *commits, size_t count, int64_t timeout_ms,
                                        struct pst_error *error)
 {
+    struct transaction_offsets *offsets;
     pst_err_t code;
 
     if (group == NULL || group->group_id == NULL || (commits == NULL && count > 0))
@@ -349,6 +370,9 @@ pst_err_t pst_transaction_send_offsets(struct pst_producer *producer, const stru
     code = refuse_stale_offsets(producer, group, commits, count, error);
     if (code != PST_ERR_NONE)
         return code;
-    return transaction_send_offsets(producer, group, commits, count,
-                                    call_deadline_us(producer->client, timeout_ms), error);
+    offsets = transaction_add_offsets(producer, group, commits, count);
+    if (offsets == NULL)
+        return error_set_code(error, PST_ERR_NO_MEMORY);
+    return transaction_await_offsets(producer, offsets, call_deadline_us(producer->client, timeout_ms),
+                                     error);
 }

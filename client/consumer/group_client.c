@@ -8,11 +8,11 @@
 
 #define POLL_CHECKS 10 /* in each max.poll.interval.ms */
 
-struct group_identity group_client_identity(const struct group_client *group)
+struct group_identity group_client_identity(const struct group_client *group, bool is_member)
 {
     const struct membership *membership = &group->membership;
 
-    if (!group->consumer->is_member || membership->last_generation < 0)
+    if (!is_member || membership->last_generation < 0)
         return (struct group_identity){.group_id = group->group_id, .member_id = "", .generation = -1};
     return (struct group_identity){.group_id = group->group_id,
                                    .member_id = membership->last_id,
@@ -229,6 +229,9 @@ static bool take_step(struct group_client *group, enum membership_step step)
         group->needs_coordinator = true;
         return false;
     }
+    if (group->last_commits > 0 && (step == MEMBERSHIP_LEAVE || step == MEMBERSHIP_JOIN) &&
+        membership_is_in(&group->membership))
+        return false;
     if (!group->membership.config.classic) {
         group_client_heartbeat_848(group, step);
         return true;
@@ -251,7 +254,7 @@ static bool take_step(struct group_client *group, enum membership_step step)
     return false;
 }
 
-/* Wakes a thread in pst_consumer_close, which waits for the leave and for pending commits. */
+/* Wakes the caller of pst_consumer_close, which waits for the leave and for pending commits. */
 static void signal_left(struct group_client *group)
 {
     struct pst_consumer *consumer = group->consumer;
@@ -263,6 +266,8 @@ static void signal_left(struct group_client *group)
     pthread_mutex_lock(&consumer->lock);
     consumer->has_left = left;
     pthread_cond_signal(&consumer->arrived);
+    if (left)
+        ready_fd_set(&consumer->ready, true);
     pthread_mutex_unlock(&consumer->lock);
 }
 
@@ -276,6 +281,10 @@ static int64_t pump_group_client_once(struct group_client *group)
     next_us = watch_group_session(group, now_us);
     next_us = min_i64(next_us, group_client_auto_commit(group, now_us));
     next_us = min_i64(next_us, group_client_pump_commits(group, now_us)); /* a step may end the membership */
+    if (group->applied_change != 0 && group->last_commits == 0) {
+        membership_change_done(&group->membership, group->applied_change, now_us);
+        group->applied_change = 0;
+    }
     if (group->membership.wanted || group->pattern != NULL)
         next_us =
             min_i64(next_us, min_i64(watch_polls(group, now_us), group_client_watch_topics(group, now_us)));

@@ -80,6 +80,8 @@ struct group_client {
     bool wanted_unknown; /* the names of some of its topics are not known yet */
 
     struct list commits;               /* struct pending_commit */
+    unsigned last_commits;             /* those with is_last; no partition changes its owner meanwhile */
+    uint64_t applied_change;           /* a change that waits only for them; 0 if there is none */
     struct offset_fetch *offset_fetch; /* the OffsetFetch request in flight */
     int64_t auto_commit_at_us;         /* 0 until the first interval starts */
     int64_t recommit_at_us;            /* when to commit even without progress */
@@ -101,7 +103,7 @@ void group_client_lose_coordinator(struct group_client *group);
 /* Returns the member id and generation to send with commits.  A former member still sends its old ones, so
  * that the coordinator rejects the commit.  Without them it could commit partitions that other members now
  * own. */
-struct group_identity group_client_identity(const struct group_client *group);
+struct group_identity group_client_identity(const struct group_client *group, bool is_member);
 
 /* ---- group_client_topics.c ---- */
 
@@ -163,6 +165,8 @@ struct pending_commit {
     bool is_periodic;   /* the next one makes up for it */
     bool is_new;        /* as in struct consumer_progress */
     bool emits_failure; /* as an event */
+    bool is_last;       /* of partitions that are given up, and nothing waits for it */
+    bool is_of_member;  /* even if the application has assigned partitions itself since */
     bool omits_seek;    /* it lacks a partition whose position after a seek was not known yet */
     bool in_flight;
     _Atomic bool settled;

@@ -80,11 +80,8 @@ static bool coordinator_error_is_retriable(pst_err_t code)
 static pst_err_t try_coordinator(struct pst_client *client, struct coordinator_call *it, struct reply *ret,
                                  struct pst_error *error)
 {
-    pst_err_t code = PST_ERR_NONE;
+    pst_err_t code = lookup_coordinator(client, it, it->call.deadline_us, &it->call.broker, error);
 
-    it->call.broker = it->remembered != NULL ? *it->remembered : -1;
-    if (it->call.broker < 0)
-        code = lookup_coordinator(client, it, it->call.deadline_us, &it->call.broker, error);
     if (code == PST_ERR_NONE)
         code = call_send(client, &it->call, ret, error);
     if (code != PST_ERR_NONE)
@@ -111,8 +108,6 @@ pst_err_t coordinator_call_send(struct pst_client *client, struct coordinator_ca
         if (it->call.deadline_us > deadline_us)
             it->call.deadline_us = deadline_us;
         code = try_coordinator(client, it, ret, &why);
-        if (it->remembered != NULL)
-            *it->remembered = coordinator_is_lost(code) ? -1 : it->call.broker;
         if (code == PST_ERR_NONE) {
             if (ret_coordinator != NULL)
                 *ret_coordinator = it->call.broker;

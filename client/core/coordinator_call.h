@@ -12,7 +12,6 @@ struct coordinator_call {
     struct client_call call; /* coordinator_call_send sets the target and the deadline */
     enum coordinator_kind kind;
     const char *key;
-    int32_t *remembered; /* caches the coordinator's id (-1 if unknown); NULL to look it up every time */
     /* Returns the response's error for the group or transactional.id as a whole. */
     pst_err_t (*error_of)(const void *response, int16_t version);
 };

@@ -395,6 +395,7 @@ static void destroy(struct pst_producer *producer)
             producer_topic_free(value);
     hashmap_free(producer->topic_states);
     producer_free_spares(producer);
+    transaction_destroy(&producer->transaction);
     buf_free(&producer->scratch);
     ready_fd_close(&producer->ready);
     pthread_cond_destroy(&producer->progress);
@@ -454,8 +455,8 @@ void pst_producer_free(struct pst_producer *producer)
         return;
     if (!producer_is_transactional(producer))
         pst_producer_flush(producer, PST_TIMEOUT_INFINITE, NULL); /* delivery.timeout.ms limits the wait */
-    else if (transaction_is_known(producer))
-        pst_transaction_abort(producer, ABORT_MS, NULL);
+    else
+        transaction_close(producer, ABORT_MS);
     reactor_run(&producer->client->reactor, producer_detach, producer);
     /* Wake-ups posted before the detach have been delivered.  This second turn delivers any posted during
      * it. */

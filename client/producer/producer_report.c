@@ -214,6 +214,8 @@ void producer_fail_batches(struct pst_producer *producer, enum batch_selection s
         }
     }
     pthread_mutex_unlock(&producer->lock);
+    if (list_is_empty(&failed))
+        return;
     LIST_FOR_EACH (link, &failed)
         producer_batch_finish(producer, CONTAINER_OF(link, struct batch, link), &result);
     producer_signal_progress(producer);
@@ -229,6 +231,7 @@ void producer_end(struct pst_producer *producer, pst_err_t code, const char *tex
     }
     pthread_mutex_unlock(&producer->lock);
     producer_fail_batches(producer, BATCHES_WAITING, code, text);
+    producer_signal_progress(producer);
 }
 
 struct producer_purge {
@@ -241,6 +244,7 @@ static void purge_batches(void *arg)
     const struct producer_purge *purge = arg;
 
     producer_fail_batches(purge->producer, purge->selection, PST_ERR_PURGED, pst_err_text(PST_ERR_PURGED));
+    producer_pump(purge->producer); /* an abort may have waited for these records */
 }
 
 pst_err_t pst_producer_purge(struct pst_producer *producer, enum pst_purge which, struct pst_error *error)

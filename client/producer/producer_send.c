@@ -698,6 +698,7 @@ static void pump_producer_once(struct pst_producer *producer)
     }
     if (obstacles.unjoined)
         due(&next_us, transaction_join(producer));
+    due(&next_us, transaction_pump(producer));
     if (obstacles.unsought)
         cluster_refresh(&producer->client->cluster);
     if (next_us == INT64_MAX)

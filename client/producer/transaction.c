@@ -1,31 +1,27 @@
 #include "client/producer/transaction.h"
 
-#include "client/core/coordinator_call.h"
-#include "client/core/missing.h"
+#include "client/core/call.h"
 #include "client/producer/producer.h"
-#include "msg/add_offsets_to_txn.h"
-#include "msg/end_txn.h"
-#include "msg/init_producer_id.h"
-#include "msg/txn_offset_commit.h"
-#include "protocol/api.h"
+#include "common/arena.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
-static const char *transactional_id_of(const struct pst_producer *producer)
-{
-    return producer->client->config->text[OPTION_TRANSACTIONAL_ID];
-}
+#define MARKERS_PAUSE_US    20000 /* backoff while the previous transaction's markers are written */
+#define OFFSETS_ARENA_BYTES ((size_t)1 << 30)
 
 pst_err_t transaction_coordinator_error(pst_err_t code)
 {
     return code == KAFKA_INVALID_PRODUCER_EPOCH ? KAFKA_PRODUCER_FENCED : code;
 }
 
-/* Returns true if the coordinator has no such open transaction, or has forgotten the transactional.id. */
-static bool is_transaction_gone(pst_err_t code)
+int64_t transaction_backoff_us(const struct pst_producer *producer, pst_err_t code, unsigned failures)
 {
-    return code == KAFKA_INVALID_TXN_STATE || code == KAFKA_INVALID_PRODUCER_ID_MAPPING;
+    int64_t pause_us = config_backoff_us(producer->client->config, failures);
+
+    return code == KAFKA_CONCURRENT_TRANSACTIONS ? min_i64(pause_us, MARKERS_PAUSE_US) : pause_us;
 }
 
 const char *transaction_error_text(const struct pst_producer *producer, pst_err_t code)
@@ -39,6 +35,12 @@ const char *transaction_error_text(const struct pst_producer *producer, pst_err_
     return pst_err_text(code);
 }
 
+void transaction_signal(struct pst_producer *producer)
+{
+    ready_fd_set(&producer->ready, true);
+    pthread_cond_broadcast(&producer->progress);
+}
+
 void transaction_fail(struct pst_producer *producer, pst_err_t code, const char *text)
 {
     struct transaction *transaction = &producer->transaction;
@@ -46,10 +48,11 @@ void transaction_fail(struct pst_producer *producer, pst_err_t code, const char 
     if (transaction->state != TRANSACTION_OPEN && transaction->state != TRANSACTION_FLUSHING)
         return;
     transaction->state = TRANSACTION_FAILED;
+    transaction->call = TXN_CALL_NONE;
     /* An error that is retriable for a record is final for its transaction. */
     transaction->failure = pst_err_is_retriable(code) ? KAFKA_TRANSACTION_ABORTABLE : code;
     snprintf(transaction->text, sizeof transaction->text, "%s", text);
-    pthread_cond_broadcast(&producer->progress);
+    transaction_signal(producer);
     producer_wake(producer);
 }
 
@@ -62,9 +65,13 @@ void transaction_drop_records(struct pst_producer *producer)
     if (!producer_is_transactional(producer))
         return;
     pthread_mutex_lock(&producer->lock);
-    if (transaction->state == TRANSACTION_FAILED)
+    if (transaction->state == TRANSACTION_FAILED) {
         code = transaction->failure;
-    memcpy(text, transaction->text, sizeof text);
+        memcpy(text, transaction->text, sizeof text);
+    } else if (transaction->state == TRANSACTION_ABORTING) {
+        code = PST_ERR_ABORTED;
+        snprintf(text, sizeof text, "%s", pst_err_text(code));
+    }
     pthread_mutex_unlock(&producer->lock);
     if (code != PST_ERR_NONE)
         producer_fail_batches(producer, BATCHES_WAITING, code, text);
@@ -98,14 +105,14 @@ static pst_err_t abort_required_error(const struct pst_producer *producer, struc
 }
 
 /* Returns the error for a call that the current state does not allow. */
-static pst_err_t refuse_txn_call(const struct pst_producer *producer, struct pst_error *error)
+static pst_err_t refuse_txn_call(struct pst_producer *producer, struct pst_error *error)
 {
     static const char *const texts[] = {
         [TRANSACTIONS_NONE] = "transactional.id is not set",
         [TRANSACTIONS_UNREADY] = "call pst_transactions_init first",
         [TRANSACTION_READY] = "no transaction has begun",
         [TRANSACTION_OPEN] = "a transaction is open",
-        [TRANSACTION_FLUSHING] = "the transaction is being committed",
+        [TRANSACTION_FLUSHING] = "the transaction is being committed: retry the commit",
         [TRANSACTION_COMMITTING] = "the transaction is being committed: retry the commit",
         [TRANSACTION_ABORTING] = "the transaction is being aborted: retry the abort",
     };
@@ -114,10 +121,11 @@ static pst_err_t refuse_txn_call(const struct pst_producer *producer, struct pst
         return producer_fatal_error(producer, error);
     if (producer->transaction.state == TRANSACTION_FAILED)
         return abort_required_error(producer, error);
+    producer->transaction.has_refused |= transaction_is_committing(producer->transaction.state);
     return error_set(error, KAFKA_INVALID_TXN_STATE, "%s", texts[producer->transaction.state]);
 }
 
-pst_err_t transaction_check(const struct pst_producer *producer, struct pst_error *error)
+pst_err_t transaction_check(struct pst_producer *producer, struct pst_error *error)
 {
     enum transaction_state state = producer->transaction.state;
 
@@ -125,255 +133,105 @@ pst_err_t transaction_check(const struct pst_producer *producer, struct pst_erro
                                                                    : refuse_txn_call(producer, error);
 }
 
-static void on_txn_coordinator_found(struct coordinator *coordinator, pst_err_t code, const char *text)
-{
-    struct pst_producer *producer = CONTAINER_OF(coordinator, struct pst_producer, transaction.coordinator);
-
-    if (code != PST_ERR_NONE)
-        transaction_handle_error(producer, code, text);
-    producer_pump(producer);
-}
-
 void transaction_init(struct pst_producer *producer)
 {
     struct transaction *transaction = &producer->transaction;
 
+    list_init(&transaction->offsets);
     if (!producer_is_transactional(producer))
         return;
     transaction->state = TRANSACTIONS_UNREADY;
-    transaction->coordinator_id = -1;
-    transaction->coordinator = (struct coordinator){.client = producer->client,
-                                                    .kind = COORDINATES_TRANSACTIONS,
-                                                    .key = transactional_id_of(producer),
-                                                    .in_flight = &producer->requests,
-                                                    .on_response = on_txn_coordinator_found};
+    transaction->remind_at_us = INT64_MAX;
+    transaction->group_coordinator = (struct coordinator){.client = producer->client,
+                                                          .kind = COORDINATES_GROUP,
+                                                          .in_flight = &producer->requests,
+                                                          .on_response = transaction_coordinator_found};
+    transaction->coordinator = transaction->group_coordinator;
+    transaction->coordinator.kind = COORDINATES_TRANSACTIONS;
+    transaction->coordinator.key = producer->client->config->text[OPTION_TRANSACTIONAL_ID];
 }
 
-/* ---- blocking requests to the coordinator ---- */
-
-#define IN(state) (1u << (state))
-
-/* Changes the state to `to` if it is in the set `from`.  *ret_before is the previous state. */
-static pst_err_t enter_txn_call(struct pst_producer *producer, unsigned from, enum transaction_state to,
-                                enum transaction_state *ret_before, struct pst_error *error)
+void transaction_destroy(struct transaction *transaction)
 {
-    pst_err_t code = producer_check_blocking_call(producer, error);
-
-    if (code != PST_ERR_NONE)
-        return code;
-    pthread_mutex_lock(&producer->lock);
-    *ret_before = producer->transaction.state;
-    if (producer->fatal.code == PST_ERR_NONE && (from & IN(*ret_before)) != 0)
-        producer->transaction.state = to;
-    else
-        code = refuse_txn_call(producer, error);
-    pthread_mutex_unlock(&producer->lock);
-    return code;
+    transaction_drop_offsets(transaction);
+    free(transaction->group_id);
 }
 
-/* Keeps a failure that occurred during the call. */
-static void leave_txn_call(struct pst_producer *producer, enum transaction_state to)
+/* ---- calls that the reactor carries out; the caller holds the lock ---- */
+
+static pst_err_t report_unfinished_call(struct pst_producer *producer, struct pst_error *error)
 {
-    pthread_mutex_lock(&producer->lock);
-    if (producer->transaction.state != TRANSACTION_FAILED)
-        producer->transaction.state = to;
-    pthread_mutex_unlock(&producer->lock);
+    const char *obstacle = producer->transaction.obstacle;
+    struct pst_error trouble;
+
+    if (!list_is_empty(&producer->all))
+        return error_set(error, PST_ERR_TIMED_OUT, "%zu bytes are still waiting for delivery",
+                         producer->buffered_bytes);
+    if (cluster_last_error(&producer->client->cluster, &trouble) != PST_ERR_NONE)
+        obstacle = trouble.text;
+    return error_set(error, PST_ERR_TIMED_OUT, "timed out waiting for the coordinator%s%.180s",
+                     obstacle[0] == '\0' ? "" : "; last error: ", obstacle);
 }
 
-struct ending {
-    struct pst_producer *producer;
-    pst_err_t code;
-    const char *text;
-};
-
-static void end_producer(void *arg)
+/* Returns false if the deadline passes first. */
+static bool await_txn_call(struct pst_producer *producer, int64_t deadline_us)
 {
-    const struct ending *ending = arg;
-
-    producer_end(ending->producer, ending->code, ending->text);
+    while (producer->transaction.call == TXN_CALL_RUNNING && producer->fatal.code == PST_ERR_NONE)
+        if (!producer_wait_progress(producer, deadline_us))
+            return false;
+    return true;
 }
 
-/* Handles a coordinator's error code.  A fatal error stops the producer. */
-static pst_err_t check_txn_error(struct pst_producer *producer, pst_err_t code, const char *what,
-                                 struct pst_error *error)
+/* Starts the call that the state stands for, unless this is its repeat, and collects its result. */
+static pst_err_t collect_txn_call(struct pst_producer *producer, int64_t deadline_us, struct pst_error *error)
 {
-    const char *text = transaction_error_text(producer, code);
-    struct ending ending = {producer, code, text};
+    struct transaction *transaction = &producer->transaction;
 
-    if (code == PST_ERR_NONE)
-        return code;
-    if (error_action(code) == ERROR_FATAL)
-        reactor_run(&producer->client->reactor, end_producer, &ending);
-    return error_set(error, code, "%s: %.200s", what, text);
-}
-
-static pst_err_t error_of_init(const void *response, int16_t version)
-{
-    (void)version;
-    return ((const struct init_producer_id_response *)response)->error_code;
-}
-
-static pst_err_t call_txn_coordinator(struct pst_producer *producer, struct coordinator_call *call,
-                                      int64_t deadline_us, struct reply *ret, const char *what,
-                                      struct pst_error *error)
-{
-    pst_err_t code;
-
-    call->kind = COORDINATES_TRANSACTIONS;
-    call->key = transactional_id_of(producer);
-    call->remembered = &producer->transaction.coordinator_id;
-    code = coordinator_call_send(producer->client, call, deadline_us, ret, NULL, error);
-    if (code != PST_ERR_NONE) {
-        check_txn_error(producer, code, what, NULL);
-        return code;
+    if (transaction->call == TXN_CALL_NONE) {
+        transaction->call = TXN_CALL_RUNNING;
+        producer_hurry(producer);
     }
-    code = check_txn_error(
-        producer, transaction_coordinator_error(call->error_of(ret->message, ret->version)), what, error);
-    if (code != PST_ERR_NONE)
-        reply_free(ret);
-    return code;
-}
-
-/* The new epoch has no transaction yet, and makes the brokers reject all earlier requests. */
-static void begin_producer_epoch(struct pst_producer *producer, struct identity identity)
-{
-    pthread_mutex_lock(&producer->lock);
-    producer->identity = identity;
-    producer->transaction.has_lost = false;
-    producer->transaction.is_known = false;
-    pthread_mutex_unlock(&producer->lock);
-}
-
-/* Gets a new epoch, in which sequence numbers start at 0.  This fences any earlier producer with the
- * transactional.id and aborts its open transaction. */
-static pst_err_t bump_producer_epoch(struct pst_producer *producer, int64_t deadline_us,
-                                     struct pst_error *error)
-{
-    struct init_producer_id_request request;
-    struct coordinator_call call = {
-        .call = {.api_key = API_INIT_PRODUCER_ID, .version_max = 5, .request = &request},
-        .error_of = error_of_init};
-    const struct init_producer_id_response *response;
-    struct reply reply;
-    pst_err_t code;
-
-    message_init(&init_producer_id_request_schema, &request);
-    request.transactional_id = str_of(transactional_id_of(producer));
-    request.transaction_timeout_ms = (int32_t)client_option(producer->client, OPTION_TRANSACTION_TIMEOUT);
-    if (producer->identity.producer_id != NO_PRODUCER_ID) {
-        call.call.version_min = 3; /* with older versions, a producer would fence itself */
-        request.producer_id = producer->identity.producer_id;
-        request.producer_epoch = producer->identity.epoch;
-    }
-    code = call_txn_coordinator(producer, &call, deadline_us, &reply, "getting a producer id", error);
-    if (code != PST_ERR_NONE)
-        return code;
-    response = reply.message;
-    begin_producer_epoch(producer, (struct identity){response->producer_id, response->producer_epoch});
-    reply_free(&reply);
-    return code;
-}
-
-static pst_err_t error_of_end(const void *response, int16_t version)
-{
-    (void)version;
-    return ((const struct end_txn_response *)response)->error_code;
-}
-
-static pst_err_t send_end_txn(struct pst_producer *producer, bool commit, int64_t deadline_us,
-                              struct pst_error *error)
-{
-    bool bumps_epochs = producer->transaction.bumps_epochs;
-    const struct end_txn_response *response;
-    struct end_txn_request request;
-    struct coordinator_call call = {.call = {.api_key = API_END_TXN,
-                                             .version_min = bumps_epochs ? 5 : 0,
-                                             .version_max = bumps_epochs ? 5 : 4,
-                                             .request = &request},
-                                    .error_of = error_of_end};
-    struct reply reply;
-    pst_err_t code;
-
-    if (!transaction_is_known(producer))
-        return PST_ERR_NONE;
-    message_init(&end_txn_request_schema, &request);
-    request.transactional_id = str_of(transactional_id_of(producer));
-    request.producer_id = producer->identity.producer_id;
-    request.producer_epoch = producer->identity.epoch;
-    request.committed = commit;
-    code = call_txn_coordinator(producer, &call, deadline_us, &reply, commit ? "commit" : "abort", error);
-    if (code != PST_ERR_NONE)
-        return code;
-    response = reply.message;
-    if (bumps_epochs && response->producer_id != NO_PRODUCER_ID)
-        begin_producer_epoch(producer, (struct identity){response->producer_id, response->producer_epoch});
-    reply_free(&reply);
-    pthread_mutex_lock(&producer->lock);
-    producer->transaction.is_known = false;
-    pthread_mutex_unlock(&producer->lock);
-    return code;
-}
-
-static pst_err_t read_transaction_version(struct pst_producer *producer, int64_t timeout_ms,
-                                          struct pst_error *error)
-{
-    const struct pst_features *found;
-    struct pst_error why;
-    pst_err_t code = pst_describe_features(producer->client, -1, timeout_ms, &found, &why);
-
-    if (code == PST_ERR_UNSUPPORTED) /* the broker is older than features */
-        return PST_ERR_NONE;
-    if (code != PST_ERR_NONE)
-        return error_set(error, code, "%s", why.text);
-    pthread_mutex_lock(&producer->lock);
-    for (size_t i = 0; i < found->count; i++)
-        if (strcmp(found->features[i].name, "transaction.version") == 0)
-            producer->transaction.bumps_epochs = found->features[i].level >= 2;
-    pthread_mutex_unlock(&producer->lock);
-    pst_result_free(found);
+    if (!await_txn_call(producer, deadline_us))
+        return report_unfinished_call(producer, error);
+    if (transaction->call != TXN_CALL_ENDED)
+        return refuse_txn_call(producer, error);
+    transaction->call = TXN_CALL_NONE;
+    if (transaction->result.code != PST_ERR_NONE)
+        return error_set(error, transaction->result.code, "%s", transaction->result.text);
+    transaction->state = TRANSACTION_READY;
     return PST_ERR_NONE;
 }
 
-/* A new epoch also ends a transaction that the coordinator does not know.  The request names the current
- * producer id, so it fails if another producer has taken over the transactional.id. */
-static pst_err_t abort_at_coordinator(struct pst_producer *producer, int64_t deadline_us,
-                                      struct pst_error *error)
+/* `to` is TRANSACTION_FLUSHING or TRANSACTION_ABORTING.  Such a call can replace a commit that is flushing.
+ */
+static pst_err_t end_open_transaction(struct pst_producer *producer, enum transaction_state to,
+                                      int64_t deadline_us, struct pst_error *error)
 {
-    struct pst_error why;
-    pst_err_t code = send_end_txn(producer, false, deadline_us, &why);
+    struct transaction *transaction = &producer->transaction;
 
-    if (code != PST_ERR_NONE && !is_transaction_gone(code))
-        return error_set(error, code, "%s", why.text);
-    if (code != PST_ERR_NONE && producer->transaction.may_be_committed) {
-        struct ending ending = {producer, KAFKA_PRODUCER_FENCED,
-                                "the transaction cannot be aborted, because its commit may have succeeded"};
-
-        reactor_run(&producer->client->reactor, end_producer, &ending);
-        return error_set(error, ending.code, "%s", ending.text);
+    transaction->call = TXN_CALL_NONE;
+    if (list_is_empty(&producer->all) && list_is_empty(&transaction->offsets) && !transaction->is_known &&
+        !transaction->has_lost) { /* no broker has heard of it */
+        transaction->state = TRANSACTION_READY;
+        return PST_ERR_NONE;
     }
-    pthread_mutex_lock(&producer->lock);
-    producer->transaction.is_known = false; /* a repeated abort must not send the old epoch again */
-    producer->transaction.has_lost |= code != PST_ERR_NONE;
-    pthread_mutex_unlock(&producer->lock);
-    return producer->transaction.has_lost ? bump_producer_epoch(producer, deadline_us, error) : PST_ERR_NONE;
+    transaction->state = to;
+    return collect_txn_call(producer, deadline_us, error);
 }
 
 /* ---- the transaction API ---- */
 
 pst_err_t pst_transactions_init(struct pst_producer *producer, int64_t timeout_ms, struct pst_error *error)
 {
-    enum transaction_state before;
-    int64_t deadline_us;
-    pst_err_t code = enter_txn_call(producer, IN(TRANSACTIONS_UNREADY), TRANSACTIONS_UNREADY, &before, error);
+    pst_err_t code = producer_check_blocking_call(producer, error);
 
     if (code != PST_ERR_NONE)
         return code;
-    deadline_us = call_deadline_us(producer->client, timeout_ms);
-    code = read_transaction_version(producer, timeout_ms, error);
-    if (code == PST_ERR_NONE)
-        code = bump_producer_epoch(producer, deadline_us, error);
-    if (code == PST_ERR_NONE)
-        leave_txn_call(producer, TRANSACTION_READY);
+    pthread_mutex_lock(&producer->lock);
+    code = producer->transaction.state == TRANSACTIONS_UNREADY
+               ? collect_txn_call(producer, call_deadline_us(producer->client, timeout_ms), error)
+               : refuse_txn_call(producer, error);
+    pthread_mutex_unlock(&producer->lock);
     return code;
 }
 
@@ -390,7 +248,8 @@ pst_err_t pst_transaction_begin(struct pst_producer *producer, struct pst_error 
     if (producer->fatal.code == PST_ERR_NONE && producer->transaction.state == TRANSACTION_READY) {
         producer->transaction.state = TRANSACTION_OPEN;
         producer->transaction.number++;
-        producer->transaction.may_be_committed = false;
+        producer->transaction.may_be_committed = producer->transaction.has_refused = false;
+        producer->transaction.consumer = NULL;
     } else {
         code = refuse_txn_call(producer, error);
     }
@@ -398,257 +257,234 @@ pst_err_t pst_transaction_begin(struct pst_producer *producer, struct pst_error 
     return code;
 }
 
-/* Waits until every record has a result, or returns PST_ERR_TIMED_OUT. */
-static pst_err_t flush_transaction(struct pst_producer *producer, int64_t deadline_us,
-                                   struct pst_error *error)
+/* The caller holds the lock.  A commit that went on with other offsets than it began with could separate
+ * them from their output. */
+static pst_err_t claim_commit(struct pst_producer *producer, const struct pst_consumer *consumer,
+                              struct pst_error *error)
 {
-    pst_err_t code = PST_ERR_NONE;
+    struct transaction *transaction = &producer->transaction;
+    bool is_committing = transaction_is_committing(transaction->state);
+
+    if (!is_committing && (transaction->state != TRANSACTION_OPEN || producer->fatal.code != PST_ERR_NONE))
+        return refuse_txn_call(producer, error);
+    if ((is_committing || transaction->consumer != NULL) && transaction->consumer != consumer)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "a commit has timed out: repeat %s",
+                         transaction->consumer == NULL
+                             ? "pst_transaction_commit"
+                             : "pst_transaction_commit_consumed with the same consumer");
+    transaction->consumer = consumer;
+    return PST_ERR_NONE;
+}
+
+pst_err_t transaction_claim_commit(struct pst_producer *producer, const struct pst_consumer *consumer,
+                                   bool *ret_is_running, struct pst_error *error)
+{
+    pst_err_t code;
 
     pthread_mutex_lock(&producer->lock);
-    producer_hurry(producer);
-    while (code == PST_ERR_NONE && producer->transaction.state != TRANSACTION_FAILED &&
-           (!list_is_empty(&producer->all) || producer->transaction.joining))
-        if (!producer_wait_progress(producer, deadline_us))
-            code = error_set(error, PST_ERR_TIMED_OUT, "%zu bytes are still waiting for delivery",
-                             producer->buffered_bytes);
-    if (code == PST_ERR_NONE && producer->transaction.state == TRANSACTION_FAILED)
-        code = abort_required_error(producer, error);
+    code = claim_commit(producer, consumer, error);
+    *ret_is_running = transaction_is_committing(producer->transaction.state);
+    pthread_mutex_unlock(&producer->lock);
+    return code;
+}
+
+pst_err_t transaction_commit(struct pst_producer *producer, const struct pst_consumer *consumer,
+                             int64_t deadline_us, struct pst_error *error)
+{
+    pst_err_t code;
+
+    pthread_mutex_lock(&producer->lock);
+    code = claim_commit(producer, consumer, error);
+    if (code == PST_ERR_NONE)
+        code = producer->transaction.state == TRANSACTION_OPEN
+                   ? end_open_transaction(producer, TRANSACTION_FLUSHING, deadline_us, error)
+                   : collect_txn_call(producer, deadline_us, error);
     pthread_mutex_unlock(&producer->lock);
     return code;
 }
 
 pst_err_t pst_transaction_commit(struct pst_producer *producer, int64_t timeout_ms, struct pst_error *error)
 {
-    enum transaction_state before;
-    int64_t deadline_us;
-    pst_err_t code = enter_txn_call(producer, IN(TRANSACTION_OPEN) | IN(TRANSACTION_COMMITTING),
-                                    TRANSACTION_FLUSHING, &before, error);
+    pst_err_t code = producer_check_blocking_call(producer, error);
 
-    if (code != PST_ERR_NONE)
-        return code;
-    deadline_us = call_deadline_us(producer->client, timeout_ms);
-    code = flush_transaction(producer, deadline_us, error); /* a retried commit has nothing to flush */
-    if (code == PST_ERR_TIMED_OUT)
-        leave_txn_call(producer, before);
-    if (code != PST_ERR_NONE)
-        return code;
-    leave_txn_call(producer, TRANSACTION_COMMITTING);
-    code = send_end_txn(producer, true, deadline_us, error);
-    if (code == PST_ERR_NONE) {
-        leave_txn_call(producer, TRANSACTION_READY);
-    } else if (!pst_err_is_retriable(code) &&
-               !error_is_refusal(code)) { /* otherwise it may be committed; only a retry can tell */
-        leave_txn_call(producer, TRANSACTION_OPEN);
-        pthread_mutex_lock(&producer->lock);
-        producer->transaction.may_be_committed =
-            !is_transaction_gone(code) ||
-            (before == TRANSACTION_COMMITTING && code != KAFKA_INVALID_TXN_STATE);
-        transaction_fail(producer, code, transaction_error_text(producer, code));
-        pthread_mutex_unlock(&producer->lock);
-    }
-    return code;
-}
-
-static void drop_queued(void *arg)
-{
-    producer_fail_batches(arg, BATCHES_WAITING, PST_ERR_ABORTED, pst_err_text(PST_ERR_ABORTED));
+    return code != PST_ERR_NONE
+               ? code
+               : transaction_commit(producer, NULL, call_deadline_us(producer->client, timeout_ms), error);
 }
 
 pst_err_t pst_transaction_abort(struct pst_producer *producer, int64_t timeout_ms, struct pst_error *error)
 {
-    enum transaction_state before;
+    enum transaction_state state;
     int64_t deadline_us;
-    pst_err_t code =
-        enter_txn_call(producer, IN(TRANSACTION_OPEN) | IN(TRANSACTION_FAILED) | IN(TRANSACTION_ABORTING),
-                       TRANSACTION_ABORTING, &before, error);
+    pst_err_t code = producer_check_blocking_call(producer, error);
 
     if (code != PST_ERR_NONE)
         return code;
     deadline_us = call_deadline_us(producer->client, timeout_ms);
     pthread_mutex_lock(&producer->lock);
-    producer->transaction.needs_rewind = true;
+    state = producer->transaction.state;
+    if (state == TRANSACTION_ABORTING) {
+        code = collect_txn_call(producer, deadline_us, error);
+    } else if (producer->fatal.code == PST_ERR_NONE &&
+               (state == TRANSACTION_OPEN || state == TRANSACTION_FLUSHING || state == TRANSACTION_FAILED)) {
+        producer->transaction.needs_rewind = true;
+        code = end_open_transaction(producer, TRANSACTION_ABORTING, deadline_us, error);
+    } else {
+        code = refuse_txn_call(producer, error);
+    }
     pthread_mutex_unlock(&producer->lock);
-    reactor_run(&producer->client->reactor, drop_queued, producer);
-    code = flush_transaction(producer, deadline_us, error);
-    if (code == PST_ERR_NONE)
-        code = abort_at_coordinator(producer, deadline_us, error);
-    if (code == PST_ERR_NONE)
-        leave_txn_call(producer, TRANSACTION_READY);
     return code;
+}
+
+void transaction_close(struct pst_producer *producer, int64_t timeout_ms)
+{
+    int64_t deadline_us = call_deadline_us(producer->client, timeout_ms);
+    bool must_end;
+
+    pthread_mutex_lock(&producer->lock);
+    must_end = producer->transaction.is_known || producer->transaction.state == TRANSACTION_FLUSHING;
+    pthread_mutex_unlock(&producer->lock);
+    if (!must_end)
+        return;
+    pst_transaction_abort(producer, timeout_ms, NULL);
+    pthread_mutex_lock(&producer->lock);
+    await_txn_call(producer, deadline_us); /* of a commit that is beyond an abort */
+    pthread_mutex_unlock(&producer->lock);
+}
+
+void transaction_remind(struct pst_producer *producer, int64_t after_us)
+{
+    pthread_mutex_lock(&producer->lock);
+    producer->transaction.remind_at_us =
+        min_i64(producer->transaction.remind_at_us, client_now_us(producer->client) + after_us);
+    producer_wake(producer);
+    pthread_mutex_unlock(&producer->lock);
 }
 
 /* ---- offsets ---- */
 
-static pst_err_t error_of_add(const void *response, int16_t version)
+static void free_txn_offsets(struct transaction_offsets *offsets)
 {
-    (void)version;
-    return ((const struct add_offsets_to_txn_response *)response)->error_code;
+    list_remove(&offsets->link);
+    arena_free(offsets->arena);
 }
 
-static pst_err_t announce_group(struct pst_producer *producer, const char *group_id, int64_t deadline_us,
-                                struct pst_error *error)
+void transaction_drop_offsets(struct transaction *transaction)
 {
-    struct add_offsets_to_txn_request request;
-    struct coordinator_call call = {
-        .call = {.api_key = API_ADD_OFFSETS_TO_TXN, .version_max = 3, .request = &request},
-        .error_of = error_of_add};
-    struct reply reply;
-    pst_err_t code;
-
-    message_init(&add_offsets_to_txn_request_schema, &request);
-    request.transactional_id = str_of(transactional_id_of(producer));
-    request.producer_id = producer->identity.producer_id;
-    request.producer_epoch = producer->identity.epoch;
-    request.group_id = str_of(group_id);
-    pthread_mutex_lock(&producer->lock);
-    producer->transaction.is_known = true;
-    pthread_mutex_unlock(&producer->lock);
-    if (producer->transaction.bumps_epochs)
-        return PST_ERR_NONE;
-    code = call_txn_coordinator(producer, &call, deadline_us, &reply, "offsets", error);
-    if (code == PST_ERR_NONE)
-        reply_free(&reply);
-    return code;
+    LIST_FOR_EACH (link, &transaction->offsets)
+        free_txn_offsets(CONTAINER_OF(link, struct transaction_offsets, link));
 }
 
-/* Returns the first error of any partition. */
-static pst_err_t error_of_offsets(const void *message, int16_t version)
+/* Replaces the string, which may be NULL, with a copy.  Returns false if memory runs out. */
+static bool copy_txn_text(struct arena *arena, const char **text)
 {
-    const struct txn_offset_commit_response *response = message;
-
-    (void)version;
-    for (int32_t t = 0; t < response->topics_count; t++)
-        for (int32_t p = 0; p < response->topics[t].partitions_count; p++)
-            if (response->topics[t].partitions[p].error_code != 0)
-                return response->topics[t].partitions[p].error_code;
-    return PST_ERR_NONE;
+    if (*text == NULL)
+        return true;
+    *text = arena_str_dup(arena, str_of(*text));
+    return *text != NULL;
 }
 
-static bool fill_offsets(struct cluster *cluster, struct txn_offset_commit_request *request,
-                         struct arena *arena, const struct pst_commit *commits, size_t count)
+/* Returns NULL if memory runs out. */
+static struct transaction_offsets *copy_txn_offsets(const struct pst_membership *group,
+                                                    const struct pst_commit *commits, size_t count)
 {
-    struct txn_offset_commit_request_partition *partitions = arena_array(arena, count, sizeof *partitions);
+    struct arena *arena = arena_new(OFFSETS_ARENA_BYTES);
+    struct transaction_offsets *offsets = arena == NULL ? NULL : arena_alloc(arena, sizeof *offsets);
+    struct pst_commit *copies = offsets == NULL ? NULL : arena_array(arena, count, sizeof *copies);
+    bool is_copied = copies != NULL;
 
-    request->topics = arena_array(arena, count, sizeof *request->topics);
-    if (partitions == NULL || request->topics == NULL)
-        return false;
-    for (size_t i = 0; i < count; i++) {
-        if (i == 0 || strcmp(commits[i].topic, commits[i - 1].topic) != 0) {
-            message_init(&txn_offset_commit_request_topic_schema, &request->topics[request->topics_count]);
-            request->topics[request->topics_count].name = str_of(commits[i].topic);
-            request->topics[request->topics_count++].partitions = &partitions[i];
-        }
-        request->topics[request->topics_count - 1].partitions_count++;
-        message_init(&txn_offset_commit_request_partition_schema, &partitions[i]);
-        partitions[i].partition_index = commits[i].partition;
-        partitions[i].committed_offset = commits[i].offset;
-        partitions[i].committed_leader_epoch = cluster_commit_epoch(cluster, &commits[i]);
-        partitions[i].committed_metadata = str_of(commits[i].metadata != NULL ? commits[i].metadata : "");
+    if (is_copied) {
+        *offsets =
+            (struct transaction_offsets){.arena = arena, .group = *group, .commits = copies, .count = count};
+        is_copied = copy_txn_text(arena, &offsets->group.group_id) &&
+                    copy_txn_text(arena, &offsets->group.member_id) &&
+                    copy_txn_text(arena, &offsets->group.instance_id);
     }
-    return true;
-}
-
-static pst_err_t send_txn_offsets(struct pst_producer *producer, const struct pst_membership *group,
-                                  const struct pst_commit *commits, size_t count, int64_t deadline_us,
-                                  struct pst_error *error)
-{
-    bool bumps_epochs = producer->transaction.bumps_epochs;
-    bool is_member =
-        str_of(group->member_id).length > 0 || group->generation != -1 || group->instance_id != NULL;
-    int16_t oldest_version = is_member ? 3 : 0; /* older versions cannot name a member */
-    struct txn_offset_commit_request request;
-    struct coordinator_call call = {.call = {.api_key = API_TXN_OFFSET_COMMIT,
-                                             .version_min = bumps_epochs ? 5 : oldest_version,
-                                             .version_max = bumps_epochs ? 5 : 4,
-                                             .request = &request},
-                                    .kind = COORDINATES_GROUP,
-                                    .key = group->group_id,
-                                    .error_of = error_of_offsets};
-    struct arena *arena = arena_new((size_t)1 << 28);
-    struct reply reply;
-    pst_err_t code;
-
-    message_init(&txn_offset_commit_request_schema, &request);
-    request.transactional_id = str_of(transactional_id_of(producer));
-    request.group_id = str_of(group->group_id);
-    request.producer_id = producer->identity.producer_id;
-    request.producer_epoch = producer->identity.epoch;
-    request.generation_id = group->generation;
-    request.member_id = str_of(group->member_id);
-    request.group_instance_id = str_of(group->instance_id);
-    if (arena == NULL || !fill_offsets(&producer->client->cluster, &request, arena, commits, count))
-        code = error_set_code(error, PST_ERR_NO_MEMORY);
-    else
-        code = coordinator_call_send(producer->client, &call, deadline_us, &reply, NULL, error);
+    for (size_t i = 0; is_copied && i < count; i++) {
+        copies[i] = commits[i];
+        is_copied = copy_txn_text(arena, &copies[i].topic) && copy_txn_text(arena, &copies[i].metadata);
+    }
+    if (is_copied)
+        return offsets;
     arena_free(arena);
-    if (code != PST_ERR_NONE)
-        return code;
-    code = error_of_offsets(reply.message, reply.version);
-    reply_free(&reply);
-    if (code == PST_ERR_NONE)
-        return code;
-    if (code == KAFKA_PRODUCER_FENCED) /* the abort finds out whether the transaction has only timed out */
-        code = KAFKA_INVALID_PRODUCER_EPOCH;
-    return error_set(error, code, "%s: %.200s", group->group_id, transaction_error_text(producer, code));
+    return NULL;
 }
 
-/* Called when the coordinator does not know one of the partitions.  Returns PST_ERR_NONE if its metadata
- * may just be stale. */
-static pst_err_t check_missing(struct pst_producer *producer, const struct pst_commit *commits, size_t count,
-                               struct pst_error *error)
+static bool is_same_text(const char *a, const char *b)
 {
-    for (size_t i = 0; i < count; i++)
-        if (partition_is_missing(&producer->client->cluster, commits[i].topic, commits[i].partition))
-            return error_set(error, KAFKA_TRANSACTION_ABORTABLE, "%.150s-%d no longer exists",
-                             commits[i].topic, commits[i].partition);
-    return PST_ERR_NONE;
+    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
 }
 
-/* Retries while the coordinator's metadata may just be stale. */
-static pst_err_t deliver_offsets(struct pst_producer *producer, const struct pst_membership *group,
-                                 const struct pst_commit *commits, size_t count, int64_t deadline_us,
-                                 struct pst_error *error)
+static bool are_same_offsets(const struct transaction_offsets *a, const struct transaction_offsets *b)
 {
-    pst_err_t code;
+    bool is_same = a->count == b->count && a->group.generation == b->group.generation &&
+                   is_same_text(a->group.group_id, b->group.group_id) &&
+                   is_same_text(a->group.member_id, b->group.member_id);
 
-    for (unsigned attempt = 0;; attempt++) {
-        code = send_txn_offsets(producer, group, commits, count, deadline_us, error);
-        if (code != KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
-            return code;
-        code = check_missing(producer, commits, count, error);
-        if (code == PST_ERR_NONE)
-            code = call_pause(producer->client, attempt, deadline_us, "a topic is unknown", error);
-        if (code != PST_ERR_NONE)
-            return code;
-    }
+    for (size_t i = 0; is_same && i < a->count; i++)
+        is_same = a->commits[i].partition == b->commits[i].partition &&
+                  a->commits[i].offset == b->commits[i].offset &&
+                  a->commits[i].leader_epoch == b->commits[i].leader_epoch &&
+                  is_same_text(a->commits[i].topic, b->commits[i].topic) &&
+                  is_same_text(a->commits[i].metadata, b->commits[i].metadata);
+    return is_same;
+}
+
+/* The caller holds the lock. */
+static pst_err_t check_open(struct pst_producer *producer, struct pst_error *error)
+{
+    return producer->fatal.code == PST_ERR_NONE && producer->transaction.state == TRANSACTION_OPEN
+               ? PST_ERR_NONE
+               : refuse_txn_call(producer, error);
 }
 
 pst_err_t transaction_check_open(struct pst_producer *producer, struct pst_error *error)
 {
-    enum transaction_state before;
+    pst_err_t code = producer_check_blocking_call(producer, error);
 
-    return enter_txn_call(producer, IN(TRANSACTION_OPEN), TRANSACTION_OPEN, &before, error);
-}
-
-pst_err_t transaction_send_offsets(struct pst_producer *producer, const struct pst_membership *group,
-                                   const struct pst_commit *commits, size_t count, int64_t deadline_us,
-                                   struct pst_error *error)
-{
-    struct pst_error why;
-    pst_err_t code = transaction_check_open(producer, error);
-
-    if (code != PST_ERR_NONE || count == 0)
-        return code;
-    code = announce_group(producer, group->group_id, deadline_us, &why);
-    if (code == PST_ERR_NONE)
-        code = deliver_offsets(producer, group, commits, count, deadline_us, &why);
-    if (code == PST_ERR_NONE)
+    if (code != PST_ERR_NONE)
         return code;
     pthread_mutex_lock(&producer->lock);
-    if (pst_err_is_retriable(code) || error_is_refusal(code))
-        producer->transaction.has_lost = true; /* a late request must not join the next transaction */
-    else
-        transaction_fail(producer, code, why.text);
+    code = check_open(producer, error);
     pthread_mutex_unlock(&producer->lock);
-    return error_set(error, code, "%s", why.text);
+    return code;
+}
+
+struct transaction_offsets *transaction_add_offsets(struct pst_producer *producer,
+                                                    const struct pst_membership *group,
+                                                    const struct pst_commit *commits, size_t count)
+{
+    struct transaction_offsets *offsets = copy_txn_offsets(group, commits, count), *earlier = NULL;
+
+    if (offsets == NULL)
+        return NULL;
+    pthread_mutex_lock(&producer->lock);
+    LIST_FOR_EACH (link, &producer->transaction.offsets)
+        if (are_same_offsets(offsets, CONTAINER_OF(link, struct transaction_offsets, link)))
+            earlier = CONTAINER_OF(link, struct transaction_offsets, link);
+    if (earlier == NULL) {
+        list_push_back(&producer->transaction.offsets, &offsets->link);
+        producer_wake(producer);
+    }
+    pthread_mutex_unlock(&producer->lock);
+    if (earlier == NULL)
+        return offsets;
+    arena_free(offsets->arena);
+    return earlier;
+}
+
+pst_err_t transaction_await_offsets(struct pst_producer *producer, struct transaction_offsets *offsets,
+                                    int64_t deadline_us, struct pst_error *error)
+{
+    pst_err_t code;
+
+    pthread_mutex_lock(&producer->lock);
+    code = check_open(producer, error);
+    while (code == PST_ERR_NONE && !offsets->is_sent)
+        code = producer_wait_progress(producer, deadline_us) ? check_open(producer, error)
+                                                             : report_unfinished_call(producer, error);
+    if (code == PST_ERR_NONE)
+        free_txn_offsets(offsets);
+    pthread_mutex_unlock(&producer->lock);
+    return code;
 }

@@ -6,8 +6,6 @@
 
 #include <stdlib.h>
 
-#define MARKERS_PAUSE_US 20000 /* backoff while the previous transaction's markers are written */
-
 struct joining {
     struct request request;
     struct pst_producer *producer;
@@ -90,7 +88,6 @@ static void on_partitions_added(struct request *request, pst_err_t code, const c
     struct joining *joining = joining_of(request);
     struct pst_producer *producer = joining->producer;
     struct transaction *transaction = &producer->transaction;
-    int64_t pause_us = config_backoff_us(producer->client->config, transaction->join_failures);
 
     if (code == PST_ERR_NONE) {
         code = transaction_coordinator_error(error_of(response));
@@ -98,17 +95,16 @@ static void on_partitions_added(struct request *request, pst_err_t code, const c
     }
     if (coordinator_is_lost(code))
         transaction->coordinator.node = NULL;
-    if (code == KAFKA_CONCURRENT_TRANSACTIONS && pause_us > MARKERS_PAUSE_US)
-        pause_us = MARKERS_PAUSE_US;
-    transaction->join_failures = code == PST_ERR_NONE ? 0 : transaction->join_failures + 1;
-    if (code != PST_ERR_NONE) {
-        transaction->join_at_us = client_now_us(producer->client) + pause_us;
+    if (code == PST_ERR_NONE) {
+        transaction->join_failures = 0;
+    } else {
+        transaction->join_at_us = client_now_us(producer->client) +
+                                  transaction_backoff_us(producer, code, transaction->join_failures++);
         transaction_handle_error(producer, code, text);
     }
     pthread_mutex_lock(&producer->lock);
     transaction->joining = false;
     transaction->has_lost |= response == NULL; /* the request may arrive late and must have no effect then */
-    pthread_cond_broadcast(&producer->progress);
     for (size_t i = 0; code == PST_ERR_NONE && i < joining->count; i++)
         joining->queues[i]->joined = joining->transaction;
     pthread_mutex_unlock(&producer->lock);

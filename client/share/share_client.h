@@ -12,6 +12,7 @@
 #define PENSTOCK_CLIENT_SHARE_SHARE_CLIENT_H
 
 #include "client/core/coordinator.h"
+#include "client/core/ready_fd.h"
 #include "client/share/share_messages.h"
 
 /* Owner: the reactor. */
@@ -24,10 +25,11 @@ struct share_client_session {
     struct buf targets; /* struct share_target, sorted: the partitions that the broker has in the session */
     struct buf led;     /* the same: the wanted partitions that it leads; only during a pump */
     struct buf acks;    /* struct share_ack_range: not sent yet */
-    struct request *current; /* at most one request is in flight */
-    bool awaits_acks;        /* `current` has acknowledgements, or closes the session */
-    int64_t fetch_at_us;     /* the end of a backoff, or of another session's head start */
-    unsigned failures;       /* requests in a row that had an error */
+    struct list failed_records; /* struct share_failure: not sent yet; they follow `acks` */
+    struct request *current;    /* at most one request is in flight */
+    bool awaits_acks;           /* `current` has acknowledgements, or closes the session */
+    int64_t fetch_at_us;        /* the end of a backoff, or of another session's head start */
+    unsigned failures;          /* requests in a row that had an error */
     /* When the application's thread first gave a record back since this session's last head start; 0: it has
      * not. */
     _Atomic int64_t passed_over_us;
@@ -61,34 +63,35 @@ struct pst_share_consumer {
     struct timer timer;
     int64_t pump_at_us;
     bool is_closing;
-    bool can_undo; /* a broker has said that it takes a record back without counting the delivery */
+    bool is_committing; /* the application wants the result of the queued acknowledgements */
+    bool can_undo;      /* a broker has said that it takes a record back without counting the delivery */
     struct pst_error failure;     /* for the next poll */
     struct pst_error ack_failure; /* the first since the last commit */
-    struct buf reason;            /* for the acknowledgements that were queued last */
-    bool undoes_delivery;         /* likewise */
 
     /* the application's */
     struct list taken; /* struct share_delivery whose records polls return, oldest first */
     bool is_subscribed;
     bool keeps_records; /* see share_worker_poll */
     bool is_closed;
+    bool is_detached; /* the close has ended */
 
     /* shared */
-    _Atomic int32_t wanted;     /* how many records the waiting poll takes; 0: no poll waits */
+    _Atomic int32_t wanted;     /* how many records the waiting poll or event loop takes; 0: none waits */
     _Atomic int32_t lock_ms;    /* as a broker has last reported it; 0: unknown */
     _Atomic int64_t poll_by_us; /* the member leaves if the application has not polled by then */
     _Atomic bool wants_all;     /* see share_worker_use_all_partitions */
-    pthread_mutex_t lock;       /* for the next three */
+    pthread_mutex_t lock;       /* for the next four */
     pthread_cond_t changed;
     uint64_t change_count;
     bool wakeup_pending;
+    struct ready_fd ready;
 };
 
 /* ---- on the reactor's thread ---- */
 
 /* Makes the reactor look for work at this time at the latest. */
 void share_client_pump_at(struct pst_share_consumer *consumer, int64_t due_us);
-/* Makes a waiting poll, commit or close look at the state again. */
+/* Makes a waiting poll, commit or close, or the event loop, look at the state again. */
 void share_client_notify(struct pst_share_consumer *consumer);
 /* Passes an error to the next poll and to the event callback. It concerns the group if `topic` is NULL.
  * `text` may be empty. A fatal error stays in `failure`. */
@@ -99,11 +102,12 @@ void share_client_member_init(struct pst_share_consumer *consumer);
 void share_client_member_pump(struct pst_share_consumer *consumer);
 
 void share_client_sessions_pump(struct pst_share_consumer *consumer);
-/* Queues acknowledgements of a delivery's records. They fail if its session has been lost. */
-void share_client_queue_acks(struct pst_share_consumer *consumer, const struct share_delivery *delivery,
-                             const struct buf *acks);
-/* Drops the renewals that have not been sent, because newer acknowledgements may name the same records. */
-void share_client_drop_renewals(struct pst_share_consumer *consumer);
+/* Queues the acknowledgements of a delivery's records, with `release_count` as for share_delivery_list_acks.
+ * They fail if its session has been lost. */
+void share_client_queue_acks(struct pst_share_consumer *consumer, struct share_delivery *delivery,
+                             size_t release_count);
+/* In a visit.  Returns the unsent renewals to their records, which may have newer acknowledgements. */
+void share_client_take_back_renewals(struct pst_share_consumer *consumer);
 /* Returns true if no acknowledgement is queued or in flight, and no session of a closing consumer remains
  * to be closed. */
 bool share_client_sessions_are_settled(const struct pst_share_consumer *consumer);

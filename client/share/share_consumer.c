@@ -5,12 +5,14 @@
 #include "client/share/share_worker.h"
 #include "common/minmax.h"
 #include "common/os/monotonic_cond.h"
+#include "common/utf8.h"
 
-#define CLOSE_MS       5000  /* for closing in pst_share_consumer_free */
-#define RECORDS_MAX    10000 /* in one fetch: no broker locks more offsets of a partition */
-#define LOCK_MS_MIN    1000  /* the shortest that a queue can have */
-#define RENEWAL_MS_MAX 5000
-#define DELIVERY(at)   CONTAINER_OF(at, struct share_delivery, link)
+#define CLOSE_MS           5000  /* for closing in pst_share_consumer_free */
+#define RECORDS_MAX        10000 /* in one fetch: no broker locks more offsets of a partition */
+#define LOCK_MS_MIN        1000  /* the shortest that a queue can have */
+#define SHARE_REASON_BYTES 1000  /* a broker keeps no more */
+#define RENEWAL_MS_MAX     5000
+#define DELIVERY(at)       CONTAINER_OF(at, struct share_delivery, link)
 
 /* ---- on the reactor's thread ---- */
 
@@ -26,6 +28,7 @@ void share_client_notify(struct pst_share_consumer *consumer)
 {
     pthread_mutex_lock(&consumer->lock);
     consumer->change_count++;
+    ready_fd_set(&consumer->ready, true);
     pthread_cond_signal(&consumer->changed);
     pthread_mutex_unlock(&consumer->lock);
 }
@@ -98,10 +101,8 @@ enum visit_purpose { VISIT_POLL, VISIT_COMMIT, VISIT_CLOSE };
 struct share_visit {
     struct pst_share_consumer *consumer;
     enum visit_purpose purpose;
-    bool has_acks;        /* the application may have acknowledged records since the last visit */
-    int32_t room;         /* of a poll */
-    struct str reason;    /* of a commit; may be null */
-    bool undoes_delivery; /* of a commit */
+    bool has_acks; /* the application may have acknowledged records since the last visit */
+    int32_t room;  /* of a poll */
 
     bool is_done;
     uint64_t change_count;
@@ -127,23 +128,17 @@ static bool has_records_to_return(struct pst_share_consumer *consumer)
 /* Also frees the deliveries that a poll has finished with. */
 static void hand_over_share_acks(struct pst_share_consumer *consumer, enum visit_purpose purpose)
 {
-    struct buf acks;
-
-    buf_init(&acks, SHARE_LIST_BYTES_MAX);
-    share_client_drop_renewals(consumer);
+    share_client_take_back_renewals(consumer);
     LIST_FOR_EACH (link, &consumer->taken) {
         struct share_delivery *delivery = DELIVERY(link);
 
         if (!delivery->is_read)
             continue;
-        buf_reset(&acks);
-        share_delivery_list_acks(
-            delivery, purpose == VISIT_COMMIT || consumer->keeps_records ? 0 : delivery->returned, &acks);
-        share_client_queue_acks(consumer, delivery, &acks);
+        share_client_queue_acks(consumer, delivery,
+                                purpose == VISIT_COMMIT || consumer->keeps_records ? 0 : delivery->returned);
         if (purpose == VISIT_POLL && is_delivery_settled(delivery))
             share_delivery_free(delivery);
     }
-    buf_free(&acks);
 }
 
 /* The leader has already released the records of a lost session. */
@@ -189,13 +184,9 @@ static void run_share_visit(void *arg)
     struct pst_share_consumer *consumer = visit->consumer;
     struct pst_error *failure = visit->purpose == VISIT_POLL ? &consumer->failure : &consumer->ack_failure;
 
-    if (visit->has_acks) {
+    if (visit->has_acks)
         hand_over_share_acks(consumer, visit->purpose);
-        consumer->undoes_delivery = visit->undoes_delivery;
-        buf_reset(&consumer->reason);
-        if (visit->reason.length > 0)
-            buf_append_str(&consumer->reason, visit->reason);
-    }
+    consumer->is_committing |= visit->purpose == VISIT_COMMIT;
     consumer->is_closing = visit->purpose == VISIT_CLOSE;
     if (visit->purpose == VISIT_POLL) {
         take_share_deliveries(consumer);
@@ -230,6 +221,8 @@ static pst_err_t await_share_change(const struct share_visit *visit, int64_t dea
         else
             monotonic_cond_wait(&consumer->changed, &consumer->lock, deadline_us);
     }
+    if (code == PST_ERR_TIMED_OUT && visit->purpose != VISIT_COMMIT) /* a commit does not look for records */
+        ready_fd_set(&consumer->ready, false);
     pthread_mutex_unlock(&consumer->lock);
     return code;
 }
@@ -269,9 +262,11 @@ static pst_err_t check_blocking_share_call(const struct pst_share_consumer *cons
     return code != PST_ERR_NONE ? code : client_check_blocking(consumer->client, error);
 }
 
+/* An event loop goes on waiting for records after its poll has timed out. */
 static void note_share_poll(struct pst_share_consumer *consumer)
 {
-    consumer->wanted = 0;
+    if (!consumer->ready.is_open)
+        consumer->wanted = 0;
     consumer->poll_by_us =
         call_deadline_us(consumer->client, client_option(consumer->client, OPTION_POLL_INTERVAL));
 }
@@ -300,7 +295,6 @@ pst_err_t pst_share_consumer_new(struct pst_client *client, struct pst_share_con
     list_init(&consumer->arrived);
     list_init(&consumer->in_flight);
     list_init(&consumer->taken);
-    buf_init(&consumer->reason, SHARE_LIST_BYTES_MAX);
     timer_init(&consumer->timer, on_share_timer);
     pthread_mutex_init(&consumer->lock, NULL);
     monotonic_cond_init(&consumer->changed);
@@ -478,12 +472,34 @@ pst_err_t pst_share_poll(struct pst_share_consumer *consumer, int64_t timeout_ms
     return poll_share_records(consumer, timeout_ms, room, messages, room, ret_count, error);
 }
 
+pst_err_t pst_share_fd(struct pst_share_consumer *consumer, int *ret_fd, struct pst_error *error)
+{
+    pst_err_t code = check_share_consumer(consumer, error);
+
+    if (code != PST_ERR_NONE)
+        return code;
+    if (ret_fd == NULL)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "ret_fd must be given");
+    pthread_mutex_lock(&consumer->lock);
+    code = ready_fd_get(&consumer->ready, ret_fd, error);
+    ready_fd_set(&consumer->ready, true); /* only a poll says how many records to fetch */
+    pthread_mutex_unlock(&consumer->lock);
+    return code;
+}
+
 pst_err_t share_worker_poll(struct pst_share_consumer *consumer, int64_t timeout_ms, size_t wanted,
                             struct pst_share_message *messages, size_t room, size_t *ret_count,
                             struct pst_error *error)
 {
     consumer->keeps_records = true;
     return poll_share_records(consumer, timeout_ms, wanted, messages, room, ret_count, error);
+}
+
+static pst_err_t refuse_unheld_record(const struct pst_share_message *message, struct pst_error *error)
+{
+    return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                     "offset %lld is not from the last poll, or its acknowledgement has been sent",
+                     (long long)message->record.offset);
 }
 
 pst_err_t pst_share_acknowledge(struct pst_share_consumer *consumer, const struct pst_share_message *message,
@@ -497,13 +513,62 @@ pst_err_t pst_share_acknowledge(struct pst_share_consumer *consumer, const struc
     if (message == NULL || type < PST_ACK_ACCEPT || type > PST_ACK_RENEW)
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "give a message and one of PST_ACK_*");
     record = find_held_record(consumer, &message->record);
-    if (record != NULL) {
-        record->ack = (int8_t)type;
-        return PST_ERR_NONE;
-    }
-    return error_set(error, PST_ERR_INVALID_ARGUMENT,
-                     "offset %lld is not from the last poll, or its acknowledgement has been sent",
-                     (long long)message->record.offset);
+    if (record == NULL)
+        return refuse_unheld_record(message, error);
+    free(record->failure);
+    record->failure = NULL;
+    record->ack = (int8_t)type;
+    return PST_ERR_NONE;
+}
+
+/* `how` has all but the record's position and the reason. */
+static pst_err_t set_share_failure(struct pst_share_consumer *consumer,
+                                   const struct pst_share_message *message, struct share_failure *how,
+                                   struct str reason, struct pst_error *error)
+{
+    struct share_delivery *delivery = find_holding_delivery(consumer, &message->record);
+    size_t reason_bytes = utf8_cut_length(reason, SHARE_REASON_BYTES);
+    struct share_held_record *record;
+    struct share_failure *failure;
+
+    if (delivery == NULL)
+        return refuse_unheld_record(message, error);
+    if (how->delay_ms != PST_DELAY_DEFAULT && !delivery->can_delay)
+        return error_set(error, PST_ERR_UNSUPPORTED,
+                         "only Penstock 2 or later can delay a record; pass PST_DELAY_DEFAULT");
+    failure = calloc(1, sizeof *failure + reason_bytes + 1);
+    if (failure == NULL)
+        return error_set_code(error, PST_ERR_NO_MEMORY);
+    how->range.topic_id = delivery->topic_id;
+    how->range.partition = delivery->partition;
+    how->range.first = how->range.last = message->record.offset;
+    *failure = *how;
+    memcpy(failure->reason, reason.at, reason_bytes);
+    failure->reason[reason_bytes] = '\0';
+    record = share_delivery_find(delivery, message->record.offset);
+    free(record->failure);
+    record->failure = failure;
+    return PST_ERR_NONE;
+}
+
+pst_err_t pst_share_fail(struct pst_share_consumer *consumer, const struct pst_share_message *message,
+                         enum pst_acknowledgement type, const char *reason, int64_t delay_ms,
+                         struct pst_error *error)
+{
+    struct share_failure how = {.range.type = (int8_t)type, .delay_ms = (int32_t)delay_ms};
+    pst_err_t code = check_share_consumer(consumer, error);
+
+    if (code != PST_ERR_NONE)
+        return code;
+    if (message == NULL || (type != PST_ACK_RELEASE && type != PST_ACK_REJECT))
+        return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                         "give a message, and PST_ACK_RELEASE or PST_ACK_REJECT");
+    if (delay_ms != PST_DELAY_DEFAULT &&
+        (type != PST_ACK_RELEASE || delay_ms < 0 || delay_ms > PST_DELAY_MAX_MS))
+        return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                         "delay_ms must be PST_DELAY_DEFAULT, or 0 to %d with PST_ACK_RELEASE",
+                         PST_DELAY_MAX_MS);
+    return set_share_failure(consumer, message, &how, str_of(reason != NULL ? reason : ""), error);
 }
 
 pst_err_t pst_share_commit(struct pst_share_consumer *consumer, int64_t timeout_ms, struct pst_error *error)
@@ -517,30 +582,14 @@ pst_err_t pst_share_commit(struct pst_share_consumer *consumer, int64_t timeout_
                                call_deadline_us(consumer->client, timeout_ms), error);
 }
 
-/* A request has one reason, so all other acknowledgements are sent first. */
-static pst_err_t release_share_record(struct share_visit visit, const struct pst_share_message *message,
-                                      int64_t timeout_ms, struct pst_error *error)
-{
-    int64_t deadline_us = call_deadline_us(visit.consumer->client, timeout_ms);
-    pst_err_t code;
-
-    pst_share_commit(visit.consumer, timeout_ms, NULL);
-    code = pst_share_acknowledge(visit.consumer, message, PST_ACK_RELEASE, error);
-    return code != PST_ERR_NONE ? code : visit_share_reactor(visit, deadline_us, error);
-}
-
-pst_err_t share_worker_release(struct pst_share_consumer *consumer, const struct pst_share_message *message,
-                               struct str reason, int64_t timeout_ms, struct pst_error *error)
-{
-    return release_share_record((struct share_visit){consumer, VISIT_COMMIT, .reason = reason}, message,
-                                timeout_ms, error);
-}
-
 pst_err_t share_worker_undo(struct pst_share_consumer *consumer, const struct pst_share_message *message,
                             int64_t timeout_ms)
 {
-    return release_share_record((struct share_visit){consumer, VISIT_COMMIT, .undoes_delivery = true},
-                                message, timeout_ms, NULL);
+    struct share_failure how = {
+        .range.type = PST_ACK_RELEASE, .delay_ms = PST_DELAY_DEFAULT, .undoes_delivery = true};
+    pst_err_t code = set_share_failure(consumer, message, &how, STR_LITERAL(""), NULL);
+
+    return code != PST_ERR_NONE ? code : pst_share_commit(consumer, timeout_ms, NULL);
 }
 
 bool share_worker_give_back(struct pst_share_consumer *consumer, const struct pst_share_message *message,
@@ -583,21 +632,32 @@ void pst_share_wakeup(struct pst_share_consumer *consumer)
         return;
     pthread_mutex_lock(&consumer->lock);
     consumer->wakeup_pending = true;
+    ready_fd_set(&consumer->ready, true);
     pthread_cond_signal(&consumer->changed);
     pthread_mutex_unlock(&consumer->lock);
+}
+
+static void end_share_close(struct pst_share_consumer *consumer)
+{
+    if (!consumer->is_detached)
+        reactor_run(&consumer->client->reactor, detach_share_consumer, consumer);
+    consumer->is_detached = true;
 }
 
 pst_err_t pst_share_consumer_close(struct pst_share_consumer *consumer, int64_t timeout_ms,
                                    struct pst_error *error)
 {
-    pst_err_t code = check_blocking_share_call(consumer, error);
+    pst_err_t code = consumer != NULL && !consumer->is_detached
+                         ? client_check_blocking(consumer->client, error)
+                         : check_share_consumer(consumer, error);
+    struct share_visit visit = {.consumer = consumer, .purpose = VISIT_CLOSE};
 
     if (code != PST_ERR_NONE)
         return code;
     consumer->is_closed = true;
-    code = visit_share_reactor((struct share_visit){.consumer = consumer, .purpose = VISIT_CLOSE},
-                               call_deadline_us(consumer->client, timeout_ms), error);
-    reactor_run(&consumer->client->reactor, detach_share_consumer, consumer);
+    code = visit_share_reactor(visit, call_deadline_us(consumer->client, timeout_ms), error);
+    if (code != PST_ERR_TIMED_OUT)
+        end_share_close(consumer);
     return code;
 }
 
@@ -605,14 +665,16 @@ void pst_share_consumer_free(struct pst_share_consumer *consumer)
 {
     if (consumer == NULL || client_check_blocking(consumer->client, NULL) != PST_ERR_NONE)
         return;
-    pst_share_consumer_close(consumer, CLOSE_MS, NULL);
+    if (!consumer->is_closed)
+        pst_share_consumer_close(consumer, CLOSE_MS, NULL);
+    end_share_close(consumer);
     LIST_FOR_EACH (link, &consumer->taken)
         share_delivery_free(DELIVERY(link));
     LIST_FOR_EACH (arrived, &consumer->arrived)
         share_delivery_free(DELIVERY(arrived));
     arena_free(consumer->member.topics_arena);
     buf_free(&consumer->member.assignment);
-    buf_free(&consumer->reason);
+    ready_fd_close(&consumer->ready);
     pthread_cond_destroy(&consumer->changed);
     pthread_mutex_destroy(&consumer->lock);
     free(consumer);

@@ -54,6 +54,8 @@ void share_delivery_free(struct share_delivery *delivery)
 
     for (size_t i = 0; i < delivery->walkers.length / sizeof(struct record_walker *); i++)
         record_walker_close(walkers[i]);
+    for (size_t i = 0; i < delivery->count; i++)
+        free(delivery->records[i].failure);
     list_remove(&delivery->link);
     buf_free(&delivery->walkers);
     buf_free(&delivery->held);
@@ -214,6 +216,19 @@ static int8_t take_record_ack(struct share_held_record *record, bool release)
     record->is_settled = type != PST_ACK_RENEW;
     record->ack = 0;
     return type;
+}
+
+void share_delivery_take_failures(struct share_delivery *delivery, struct list *to)
+{
+    for (size_t i = 0; i < delivery->returned; i++) {
+        struct share_held_record *record = &delivery->records[i];
+
+        if (record->failure == NULL || record->is_settled)
+            continue;
+        list_push_back(to, &record->failure->link);
+        record->failure = NULL;
+        record->is_settled = true;
+    }
 }
 
 void share_delivery_list_acks(struct share_delivery *delivery, size_t release_count, struct buf *to)

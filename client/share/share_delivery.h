@@ -26,6 +26,16 @@ struct share_ack_range {
     int64_t last;
 };
 
+/* A release or a rejection with Penstock's extensions, which apply to a whole request.  So each such record
+ * gets a request of its own.  One allocation. */
+struct share_failure {
+    struct list link;
+    struct share_ack_range range;
+    int32_t delay_ms; /* or PST_DELAY_DEFAULT */
+    bool undoes_delivery;
+    char reason[]; /* may be empty */
+};
+
 struct share_acquired_range {
     int64_t first;
     int64_t last;
@@ -34,8 +44,9 @@ struct share_acquired_range {
 
 struct share_held_record {
     struct pst_share_message message;
-    int8_t ack;      /* enum pst_acknowledgement; 0: none yet */
-    bool is_settled; /* its final acknowledgement has been listed */
+    int8_t ack;                    /* enum pst_acknowledgement; 0: none yet */
+    struct share_failure *failure; /* replaces `ack`; owned; may be NULL */
+    bool is_settled;               /* its final acknowledgement has been listed */
 };
 
 struct share_delivery {
@@ -47,6 +58,7 @@ struct share_delivery {
     int32_t partition;
     int64_t arrived_us; /* monotonic */
     bool can_undo;      /* its broker can take a record back without counting the delivery */
+    bool can_delay;     /* its broker can release a record with a delay */
 
     /* after share_delivery_read */
     bool is_read;
@@ -75,6 +87,8 @@ void share_delivery_free(struct share_delivery *delivery);
 pst_err_t share_delivery_read(struct share_delivery *delivery, bool check_crcs, struct pst_error *error);
 /* Returns NULL unless a poll has returned this offset. */
 struct share_held_record *share_delivery_find(struct share_delivery *delivery, int64_t offset);
+/* Settles the records that have a failure, and moves these to the end of `to`. */
+void share_delivery_take_failures(struct share_delivery *delivery, struct list *to);
 /* Appends a struct share_ack_range to `to` for what has not been listed before, by ascending offset. The
  * first `release_count` records are released unless they have a final acknowledgement. */
 void share_delivery_list_acks(struct share_delivery *delivery, size_t release_count, struct buf *to);

@@ -174,10 +174,10 @@ static void share_coordinator_found(struct coordinator *coordinator, pst_err_t c
     struct pst_share_consumer *consumer =
         CONTAINER_OF(coordinator, struct pst_share_consumer, member.coordinator);
 
-    if (code != PST_ERR_NONE) {
+    if (code != PST_ERR_NONE)
         report_share_group_error(consumer, code, str_of(text));
-        share_client_notify(consumer);
-    }
+    share_client_notify(
+        consumer); /* in an outage too, an event loop has to poll, or the member never joins */
     share_client_pump_at(consumer, 0);
 }
 

@@ -22,7 +22,8 @@ struct session_request {
     int32_t max_records;
     unsigned earlier_failures;
     struct buf acks;
-    struct buf before; /* the session's partitions before this request */
+    struct share_failure *failure; /* owned; if it is not NULL, `acks` has only its range */
+    struct buf before;             /* the session's partitions before this request */
 };
 
 #define SESSION(at) CONTAINER_OF(at, struct share_client_session, link)
@@ -33,6 +34,8 @@ static void fail_share_acks(struct pst_share_consumer *consumer, pst_err_t code,
 {
     struct pst_error failure;
 
+    if (code == PST_ERR_TIMED_OUT) /* it would ask for a repeat of the commit, which would then succeed */
+        code = KAFKA_REQUEST_TIMED_OUT;
     error_set(&failure, code, "an acknowledgement failed, so its record may come again: %.*s",
               STR_FORMAT(text.length > 0 ? text : str_of(pst_err_text(code))));
     events_emit(&consumer->client->events, (struct pst_event){.type = PST_EVENT_COMMIT_FAILED, .code = code},
@@ -54,8 +57,21 @@ static void back_off_share_session(const struct session_request *sent, pst_err_t
     cluster_refresh(&consumer->client->cluster);
 }
 
+static void free_share_failures(struct list *failures)
+{
+    LIST_FOR_EACH (link, failures)
+        free(CONTAINER_OF(link, struct share_failure, link));
+    list_init(failures);
+}
+
+static bool has_queued_acks(const struct share_client_session *session)
+{
+    return session->acks.length > 0 || !list_is_empty(&session->failed_records);
+}
+
 static void lose_share_session(struct share_client_session *session)
 {
+    free_share_failures(&session->failed_records);
     session->epoch = 0;
     session->generation++;
     buf_reset(&session->targets);
@@ -71,7 +87,7 @@ static bool end_session_request(const struct session_request *sent, pst_err_t co
     session->awaits_acks = false;
     session->failures = 0;
     share_client_pump_at(sent->consumer, 0);
-    if (code != PST_ERR_NONE && sent->acks.length + session->acks.length > 0)
+    if (code != PST_ERR_NONE && (sent->acks.length > 0 || has_queued_acks(session)))
         fail_share_acks(sent->consumer, code, text);
     if (code != PST_ERR_NONE && sent->epoch != EPOCH_CLOSE)
         back_off_share_session(sent, code, NULL);
@@ -103,7 +119,8 @@ static bool fill_share_fetch(struct request *request, int16_t version, struct ar
 }
 
 static void take_share_partition(const struct session_request *sent, const struct uuid *topic_id,
-                                 const struct share_fetch_response_partition_data *from, bool can_undo)
+                                 const struct share_fetch_response_partition_data *from,
+                                 const struct share_fetch_response *response)
 {
     struct pst_share_consumer *consumer = sent->consumer;
     const struct topic *topic = cluster_topic_by_id(&consumer->client->cluster, topic_id);
@@ -127,7 +144,8 @@ static void take_share_partition(const struct session_request *sent, const struc
     delivery->topic = topic->name;
     delivery->topic_id = *topic_id;
     delivery->arrived_us = client_now_us(consumer->client);
-    delivery->can_undo = can_undo;
+    delivery->can_undo = response->can_undo;
+    delivery->can_delay = response->can_delay;
     list_push_back(&consumer->arrived, &delivery->link);
     channel_set_in_use(sent->session->channel, true);
 }
@@ -147,7 +165,7 @@ static void on_share_fetch_response(struct request *request, pst_err_t code, con
         for (int32_t i = 0; i < response->responses_count; i++)
             for (int32_t k = 0; k < response->responses[i].partitions_count; k++)
                 take_share_partition(sent, &response->responses[i].topic_id,
-                                     &response->responses[i].partitions[k], response->can_undo);
+                                     &response->responses[i].partitions[k], response);
     }
     share_client_notify(sent->consumer);
 }
@@ -164,9 +182,12 @@ static bool fill_share_acknowledge(struct request *request, int16_t version, str
     it->group_id = str_of(sent->consumer->member.coordinator.key);
     it->member_id = str_of(sent->consumer->member.id);
     it->share_session_epoch = sent->epoch;
-    if (sent->consumer->reason.length > 0)
-        it->reason = buf_view(&sent->consumer->reason);
-    it->undoes_delivery = sent->consumer->undoes_delivery;
+    if (sent->failure != NULL) {
+        if (sent->failure->reason[0] != '\0')
+            it->reason = str_of(sent->failure->reason);
+        it->delay_ms = sent->failure->delay_ms;
+        it->undoes_delivery = sent->failure->undoes_delivery;
+    }
     return share_acknowledge_fill(it, &sent->acks, arena);
 }
 
@@ -200,6 +221,7 @@ static void free_session_request(struct request *request)
 
     buf_free(&sent->acks);
     buf_free(&sent->before);
+    free(sent->failure);
     free(sent);
 }
 
@@ -243,10 +265,19 @@ static void send_session_request(struct pst_share_consumer *consumer, struct sha
     *sent = (struct session_request){.request = targets != NULL ? fetch : acknowledge,
                                      .consumer = consumer,
                                      .session = session,
-                                     .epoch = consumer->is_closing ? EPOCH_CLOSE : session->epoch,
+                                     .epoch = consumer->is_closing && list_is_empty(&session->failed_records)
+                                                  ? EPOCH_CLOSE
+                                                  : session->epoch,
                                      .max_records = max_records,
                                      .earlier_failures = session->failures,
                                      .acks = session->acks};
+    if (sent->acks.length == 0 && !list_is_empty(&session->failed_records)) {
+        sent->failure = CONTAINER_OF(session->failed_records.next, struct share_failure, link);
+        list_remove(&sent->failure->link);
+        buf_append(&sent->acks, &sent->failure->range, sizeof sent->failure->range);
+        if (sent->acks.status != PST_OK)
+            fail_share_acks(consumer, PST_ERR_NO_MEMORY, str_null());
+    }
     sent->request.version_min = has_share_renewal(&sent->acks) ? 2 : 1;
     sent->request.version_max = 2;
     sent->request.free_request = free_session_request;
@@ -297,10 +328,11 @@ static void pump_share_session(struct pst_share_consumer *consumer, struct share
         share_client_pump_at(consumer, session->fetch_at_us);
         wanted = 0;
     }
-    /* A fetch would add the partition of an acknowledgement to the session. */
-    if (wanted > 0 && session->led.length > 0 && are_acks_within(&session->acks, &session->led))
+    /* A fetch would add the partition of an acknowledgement to the session, and let a commit wait. */
+    if (wanted > 0 && session->led.length > 0 && are_acks_within(&session->acks, &session->led) &&
+        list_is_empty(&session->failed_records) && !(consumer->is_committing && session->acks.length > 0))
         send_session_request(consumer, session, &session->led, wanted);
-    else if (session->acks.length > 0 || (consumer->is_closing && session->epoch != 0))
+    else if (has_queued_acks(session) || (consumer->is_closing && session->epoch != 0))
         send_session_request(consumer, session, NULL, 0);
 }
 
@@ -323,6 +355,7 @@ static struct share_client_session *get_share_session(struct pst_share_consumer 
     buf_init(&session->targets, SHARE_LIST_BYTES_MAX);
     buf_init(&session->led, SHARE_LIST_BYTES_MAX);
     buf_init(&session->acks, SHARE_LIST_BYTES_MAX);
+    list_init(&session->failed_records);
     list_push_back(&consumer->sessions, &session->link);
     return session;
 }
@@ -382,6 +415,7 @@ void share_client_sessions_pump(struct pst_share_consumer *consumer)
 {
     int32_t wanted = list_is_empty(&consumer->arrived) && !consumer->is_closing ? consumer->wanted : 0;
 
+    consumer->is_committing = consumer->is_committing && !share_client_sessions_are_settled(consumer);
     if (wanted > 0)
         list_led_share_targets(consumer);
     give_share_head_start(consumer);
@@ -393,21 +427,47 @@ void share_client_sessions_pump(struct pst_share_consumer *consumer)
 
 /* ---- for the public functions ---- */
 
-void share_client_queue_acks(struct pst_share_consumer *consumer, const struct share_delivery *delivery,
-                             const struct buf *acks)
+void share_client_queue_acks(struct pst_share_consumer *consumer, struct share_delivery *delivery,
+                             size_t release_count)
 {
     struct share_client_session *session = delivery->session;
+    bool is_lost = delivery->generation != session->generation;
+    struct list lost;
+    struct buf acks;
 
-    if (acks->length > 0 && delivery->generation != session->generation)
+    list_init(&lost);
+    buf_init(&acks, SHARE_LIST_BYTES_MAX);
+    share_delivery_take_failures(delivery, is_lost ? &lost : &session->failed_records);
+    share_delivery_list_acks(delivery, release_count, &acks);
+    if (is_lost && (acks.length > 0 || !list_is_empty(&lost)))
         fail_share_acks(consumer, KAFKA_SHARE_SESSION_NOT_FOUND,
                         STR_LITERAL("the session with the leader was lost"));
-    else if (acks->length > 0)
-        buf_append(&session->acks, acks->at, acks->length);
-    if (acks->status != PST_OK || session->acks.status != PST_OK)
+    else if (acks.length > 0)
+        buf_append(&session->acks, acks.at, acks.length);
+    if (acks.status != PST_OK || session->acks.status != PST_OK)
         fail_share_acks(consumer, PST_ERR_NO_MEMORY, str_null());
+    free_share_failures(&lost);
+    buf_free(&acks);
 }
 
-void share_client_drop_renewals(struct pst_share_consumer *consumer)
+/* Makes the records list their renewal again, unless they have a newer acknowledgement. */
+static void restore_share_renewal(struct pst_share_consumer *consumer, const struct share_ack_range *renewal)
+{
+    LIST_FOR_EACH (link, &consumer->taken) {
+        struct share_delivery *delivery = CONTAINER_OF(link, struct share_delivery, link);
+
+        if (delivery->partition != renewal->partition || !uuid_equal(&delivery->topic_id, &renewal->topic_id))
+            continue;
+        for (int64_t offset = renewal->first; offset <= renewal->last; offset++) {
+            struct share_held_record *record = share_delivery_find(delivery, offset);
+
+            if (record != NULL && record->ack == 0)
+                record->ack = PST_ACK_RENEW;
+        }
+    }
+}
+
+void share_client_take_back_renewals(struct pst_share_consumer *consumer)
 {
     LIST_FOR_EACH (link, &consumer->sessions) {
         struct buf *acks = &SESSION(link)->acks;
@@ -417,6 +477,8 @@ void share_client_drop_renewals(struct pst_share_consumer *consumer)
         for (size_t i = 0; i < acks->length / sizeof *ack; i++)
             if (ack[i].type != PST_ACK_RENEW)
                 ack[kept++] = ack[i];
+            else
+                restore_share_renewal(consumer, &ack[i]);
         acks->length = kept * sizeof *ack;
     }
 }
@@ -427,7 +489,7 @@ bool share_client_sessions_are_settled(const struct pst_share_consumer *consumer
     LIST_FOR_EACH (link, &consumer->sessions) {
         const struct share_client_session *session = SESSION(link);
 
-        if (session->acks.length > 0 || session->awaits_acks ||
+        if (has_queued_acks(session) || session->awaits_acks ||
             (consumer->is_closing && session->epoch != 0 && session->current == NULL))
             return false;
     }
@@ -443,6 +505,7 @@ void share_client_sessions_free(struct pst_share_consumer *consumer)
         buf_free(&session->targets);
         buf_free(&session->led);
         buf_free(&session->acks);
+        free_share_failures(&session->failed_records);
         free(session);
     }
     list_init(&consumer->sessions);

@@ -4,7 +4,6 @@
 #define PENSTOCK_CLIENT_SHARE_SHARE_WORKER_H
 
 #include "client/include/penstock/penstock.h"
-#include "common/str.h"
 
 /* Like pst_share_poll, but the records of earlier polls stay locked, and can be acknowledged, until they have
  * a final acknowledgement or their session ends.  It asks each broker for `wanted` records, so it may return
@@ -13,10 +12,6 @@
 pst_err_t share_worker_poll(struct pst_share_consumer *consumer, int64_t timeout_ms, size_t wanted,
                             struct pst_share_message *messages, size_t room, size_t *ret_count,
                             struct pst_error *error);
-/* Releases the record, and commits.  If this was its last attempt, Penstock puts `reason` into its dead
- * letter. Apache Kafka ignores the reason. */
-pst_err_t share_worker_release(struct pst_share_consumer *consumer, const struct pst_share_message *message,
-                               struct str reason, int64_t timeout_ms, struct pst_error *error);
 /* Releases a record that the application has not begun, and commits.  Penstock does not count that delivery,
  * but Apache Kafka does. */
 pst_err_t share_worker_undo(struct pst_share_consumer *consumer, const struct pst_share_message *message,

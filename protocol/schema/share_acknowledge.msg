@@ -22,6 +22,8 @@ message ShareAcknowledgeRequest request 79 1-2 flexible 0+ {
     Reason string 2+ null 2+ tag 1003 default null ignorable
     # A member has not begun the records that it releases, so their delivery does not count.
     UndoesDelivery bool 2+ tag 1004 ignorable
+    # A member's record comes again after this time. -1 stands for the group's back-off.
+    DelayMs int32 2+ tag 1005 default -1 ignorable
 }
 
 message ShareAcknowledgeResponse response 79 1-2 flexible 0+ {

@@ -30,7 +30,7 @@ message ShareFetchRequest request 78 1-2 flexible 0+ {
     LockOwner int64 2+ tag 1001 ignorable
     WorkerUser string 2+ tag 1002 ignorable # with WorkerClientId: whose quota pays for the work
     WorkerClientId string 2+ tag 1003 ignorable
-    WantsUndo bool 2+ tag 1004 ignorable # another extension: asks for CanUndo
+    WantsUndo bool 2+ tag 1004 ignorable # another extension: asks for CanUndo and CanDelay
 }
 
 message ShareFetchResponse response 78 1-2 flexible 0+ {
@@ -65,4 +65,5 @@ message ShareFetchResponse response 78 1-2 flexible 0+ {
         Rack string 0+ null 0+ default null
     }
     CanUndo bool 2+ tag 1000 ignorable # the broker understands UndoesDelivery in ShareAcknowledge
+    CanDelay bool 2+ tag 1001 ignorable # and DelayMs
 }

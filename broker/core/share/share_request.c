@@ -129,8 +129,8 @@ static enum kafka_error apply_receipt_ack(struct share_part *part, const struct 
     return KAFKA_NONE;
 }
 
-/* A member that releases or rejects one range of the partition may give a reason, or undo the delivery.
- * Returns whether that has happened. */
+/* A member that releases or rejects one range of the partition may give a reason and a delay, or undo the
+ * delivery. Returns whether that has happened. */
 static bool apply_extended_ack(const struct share_part *part)
 {
     static const int8_t undo = ACK_UNDO;
@@ -142,7 +142,7 @@ static bool apply_extended_ack(const struct share_part *part)
     batch = *part->acks;
     if (request->undoes_delivery && batch.types[0] == ACK_RELEASE)
         batch.types = &undo;
-    else if (request->options.reason.length == 0 ||
+    else if ((request->options.reason.length == 0 && !request->has_delay) ||
              (batch.types[0] != ACK_RELEASE && batch.types[0] != ACK_REJECT))
         return false;
     return in_flight_acknowledge_held(&part->share->flight, request->lock_owner, &batch, &request->options,

@@ -45,7 +45,8 @@ struct share_request {
      * most one fetch that waits, which a fetch with records_max 0 ends. `sessions` may be NULL. */
     bool by_receipt;
     uint64_t lock_owner;        /* with by_receipt: who gets the fetched records; private otherwise */
-    struct ack_options options; /* without by_receipt, only a reason */
+    struct ack_options options; /* without by_receipt, only a reason and a delay */
+    bool has_delay;             /* without by_receipt: the member has chosen options.delay_ms */
     bool undoes_delivery; /* without by_receipt: the release of a partition's only range is an ACK_UNDO */
     struct str group_id;
     struct str member_id;

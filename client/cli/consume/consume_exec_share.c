@@ -6,8 +6,7 @@
 #include "protocol/error_codes.h"
 
 #define SHARE_POLL_RECORDS 64
-#define SHARE_WAIT_MS      100 /* for a command, between two looks at the locks */
-#define SHARE_LOOK_MS      10 /* the consumer has no descriptor, so it waits for records and commands in turn */
+#define SHARE_WAIT_MS      100  /* for a command, between two looks at the locks */
 #define EXTRA_JOBS_MAX     4    /* for each lost lock; see count_wanted_jobs */
 #define SPARE_JOB_MS       1000 /* see give_back_spare_jobs */
 
@@ -32,16 +31,21 @@ static void accept_share_job(struct consume *consume, struct pst_share_consumer 
 static void release_share_job(struct exec_pool *pool, struct pst_share_consumer *consumer,
                               struct exec_job *job)
 {
-    char reason[EXEC_REASON_BYTES];
+    char reason[EXEC_REASON_BYTES + 1];
 
     if (job->is_replaced) {
         exec_pool_remove(pool, job);
         return;
     }
-    if (job->state == EXEC_WAITING || job->is_blameless)
+    if (job->state == EXEC_WAITING || job->is_blameless) {
         share_worker_undo(consumer, &job->message, CLI_TIMEOUT_MS);
-    else
-        share_worker_release(consumer, &job->message, exec_job_reason(job, reason), CLI_TIMEOUT_MS, NULL);
+    } else {
+        size_t length = exec_job_reason(job, reason).length;
+
+        reason[length] = '\0';
+        pst_share_fail(consumer, &job->message, PST_ACK_RELEASE, reason, PST_DELAY_DEFAULT, NULL);
+        pst_share_commit(consumer, CLI_TIMEOUT_MS, NULL);
+    }
     exec_pool_remove(pool, job);
 }
 
@@ -108,11 +112,9 @@ static pst_err_t take_share_jobs(struct consume *consume, struct pst_share_consu
     struct pst_share_message messages[SHARE_POLL_RECORDS];
     struct pst_error error;
     size_t count;
-    pst_err_t code = share_worker_poll(consumer,
-                                       wanted == 0                ? 0
-                                       : consume->pool->count > 0 ? SHARE_LOOK_MS
-                                                                  : CONSUME_POLL_MS,
-                                       wanted, messages, SHARE_POLL_RECORDS, &count, &error);
+    pst_err_t code =
+        share_worker_poll(consumer, wanted == 0 || consume->pool->count > 0 ? 0 : CONSUME_POLL_MS, wanted,
+                          messages, SHARE_POLL_RECORDS, &count, &error);
 
     for (size_t i = 0; i < count; i++) {
         struct exec_job *job = exec_pool_add(consume->pool, &consume->printer, &messages[i]);
@@ -165,10 +167,10 @@ static size_t count_wanted_jobs(const struct consume *consume, size_t slots, boo
 }
 
 /* Returns false if a command has failed. */
-static bool await_share_job(struct consume *consume, struct pst_share_consumer *consumer)
+static bool await_share_job(struct consume *consume, struct pst_share_consumer *consumer, int records_fd)
 {
-    struct exec_job *job = exec_pool_wait(
-        consume->pool, -1, consume_exec_free_slots(consume) > 0 ? SHARE_LOOK_MS : SHARE_WAIT_MS);
+    struct exec_job *job =
+        exec_pool_wait(consume->pool, consume_exec_free_slots(consume) > 0 ? records_fd : -1, SHARE_WAIT_MS);
     bool has_failed = job != NULL && !exec_job_has_succeeded(job);
 
     if (has_failed)
@@ -183,7 +185,13 @@ int consume_exec_share(struct consume *consume, struct pst_share_consumer *consu
     struct exec_pool *pool = consume->pool;
     bool have_all_succeeded = true, is_done = false, has_declined = false;
     int64_t renewed_us = 0;
+    struct pst_error error;
+    int records_fd;
 
+    if (pst_share_fd(consumer, &records_fd, &error) != 0) {
+        cli_report_error(&consume->cli, "consume", &error);
+        return CLI_FAILED;
+    }
     if (consume->is_queue) /* a cluster divides the partitions, and their workers may be busy */
         share_worker_use_all_partitions(consumer);
     for (size_t slots; !is_done && ((slots = consume_exec_free_slots(consume)) > 0 || pool->running > 0);) {
@@ -200,7 +208,7 @@ int consume_exec_share(struct consume *consume, struct pst_share_consumer *consu
         consume_exec_start_jobs(consume);
         give_back_spare_jobs(consume, consumer, renewed_us);
         if (pool->running > 0)
-            have_all_succeeded &= await_share_job(consume, consumer);
+            have_all_succeeded &= await_share_job(consume, consumer, records_fd);
         else
             exec_pool_reap(pool);
     }

@@ -63,8 +63,8 @@ PST_PUBLIC pst_err_t pst_consumer_incremental_assign(struct pst_consumer *consum
                                                      const struct pst_assignment *assignments, size_t count,
                                                      struct pst_error *error);
 /* Removes partitions from a manual assignment.  With a group.id and enable.auto.commit, it first commits the
- * records that are done, which blocks for up to request.timeout.ms.  Returns PST_ERR_UNKNOWN_PARTITION, and
- * removes none, if one of them is not assigned. */
+ * records that are done, which blocks for up to request.timeout.ms unless you use pst_consumer_fd.  Returns
+ * PST_ERR_UNKNOWN_PARTITION, and removes none, if one of them is not assigned. */
 PST_PUBLIC pst_err_t pst_consumer_incremental_unassign(struct pst_consumer *consumer,
                                                        const struct pst_partition_name *partitions,
                                                        size_t count, struct pst_error *error);
@@ -128,7 +128,10 @@ PST_PUBLIC void pst_consumer_wakeup(struct pst_consumer *consumer);
  * pst_consumer_poll may have something to return.  Then call pst_consumer_poll with a timeout of 0 until
  * it returns PST_ERR_TIMED_OUT, which resets the descriptor.  The consumer owns the descriptor: do not
  * read or close it.  It also becomes readable when a group member has to poll to stay in its group, so
- * the loop needs no timer. */
+ * the loop needs no timer.
+ *
+ * From this call on, the automatic commit of partitions that are given up runs in the background, so a poll,
+ * an unsubscription or an unassignment does not wait for it.  The group gets them when it has ended. */
 PST_PUBLIC pst_err_t pst_consumer_fd(struct pst_consumer *consumer, int *ret_fd, struct pst_error *error);
 /* Gets the header at `index` of a message that is still valid.  Returns false if there is no such header. */
 PST_PUBLIC bool pst_message_header(const struct pst_message *message, size_t index, struct pst_header *ret);
@@ -332,7 +335,10 @@ PST_PUBLIC pst_err_t pst_consumer_membership(struct pst_consumer *consumer, cons
 /* Commits (with enable.auto.commit), revokes all partitions and leaves the group, so that the other
  * members need not wait for session.timeout.ms.  Blocks for at most timeout_ms; the consumer is closed
  * whatever the result, which is the error of the commit if that failed.  A static member (group.instance.id)
- * stays in the group until its session times out.  Afterwards, only pst_consumer_free may be called. */
+ * stays in the group until its session times out.
+ *
+ * With a timeout of 0, the commit and the leave go on until pst_consumer_free.  Repeat the call whenever the
+ * descriptor is readable, until it no longer returns PST_ERR_TIMED_OUT.  No other call is allowed. */
 PST_PUBLIC pst_err_t pst_consumer_close(struct pst_consumer *consumer, int64_t timeout_ms,
                                         struct pst_error *error);
 

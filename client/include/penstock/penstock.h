@@ -15,6 +15,11 @@
  * and one that would free the client, or one of its producers or consumers, does nothing.  Rebalance and
  * commit callbacks run on your own thread, and may block.
  *
+ * Event loops.  With pst_producer_fd, pst_consumer_fd or pst_share_fd and timeouts of 0, producers and
+ * consumers never wait for a broker or a name lookup, only for a turn of the background thread.  Use
+ * pst_consumer_commit_async to commit, and flush or close before you free.  pst_produce_wait,
+ * pst_consumer_committed and the functions of admin.h have to wait, so give them another thread.
+ *
  * Processes.  A client works only in the process that created it.  Its threads do not exist in a child
  * that is forked later (daemon() also forks).  In the child, calls fail with PST_ERR_CLOSED and the free
  * functions do nothing, but the child can create a new client.  For that, fork() waits until the

@@ -97,8 +97,8 @@ PST_PUBLIC pst_err_t pst_produce_wait(struct pst_producer *producer, const struc
 
 /* Sends buffered records, ignoring linger.ms, and blocks until every record accepted before the call is
  * delivered or has failed.  The delivery callbacks report the results.  Returns PST_ERR_TIMED_OUT if some
- * records are still pending; they stay queued.  Records that the callbacks produce need another flush.  Must
- * not be called from a callback. */
+ * records are still pending; they stay queued, and the descriptor of pst_producer_fd signals their progress.
+ * Records that the callbacks produce need another flush.  Must not be called from a callback. */
 PST_PUBLIC pst_err_t pst_producer_flush(struct pst_producer *producer, int64_t timeout_ms,
                                         struct pst_error *error);
 
@@ -150,6 +150,14 @@ PST_PUBLIC void pst_producer_stats(struct pst_producer *producer, struct pst_pro
  * abort: you may repeat the call.  After such an error or a failed login in a commit, you must repeat the
  * commit, because it may have reached the broker.
  *
+ * A call that times out goes on in the background, and its repeat collects the result.  So an event loop
+ * passes a timeout of 0, and repeats the call after each pst_producer_poll; the descriptor of pst_producer_fd
+ * signals the end.  Until an init, a commit or an abort is collected:
+ * - pst_produce and the other transactional calls fail with PST_KAFKA_INVALID_TXN_STATE;
+ * - the other commit function, or another consumer, fails with PST_ERR_INVALID_ARGUMENT;
+ * - an abort replaces a commit that still waits for its records or offsets.  Later it fails as above, and
+ *   you must repeat the commit.  pst_producer_free also aborts if it still can.
+ *
  * You may repeat a failed init or abort, for example until a permission is granted.  An abort also recovers
  * from a transactional.id that has expired, and from a transaction that exceeded transaction.timeout.ms.
  *
@@ -157,8 +165,8 @@ PST_PUBLIC void pst_producer_stats(struct pst_producer *producer, struct pst_pro
  * that another producer now uses the transactional.id.  A cluster below transaction.version 2, such as Kafka
  * 3, also reports a timeout that way.
  *
- * Threads: these calls block, so they fail in a delivery or event callback.  A rebalance callback may make
- * them.  Only one thread at a time may make them; other threads may produce meanwhile. */
+ * Threads: these calls may block, so they fail in a delivery or event callback.  A rebalance callback may
+ * make them.  Only one thread at a time may make them; other threads may produce meanwhile. */
 
 struct pst_consumer;
 struct pst_membership;
@@ -177,9 +185,13 @@ PST_PUBLIC pst_err_t pst_transaction_begin(struct pst_producer *producer, struct
  *
  * With enable.auto.offset.store=false, the call first waits until all these records are marked, because an
  * unmarked record may have a part of its output in the transaction.  Workers may produce until they mark.
+ * After a timeout in this wait, only a repeat goes on, and the producer's descriptor asks for one every 10
+ * ms.
  *
- * After a retriable error (see pst_err_is_retriable), repeat the call before you poll again.  After any other
- * error that is not fatal, call pst_transaction_abort_and_rewind.  These two are part of normal operation:
+ * After a retriable error (see pst_err_is_retriable), repeat the call before you poll again.  Records that
+ * you poll during the commit belong to the next transaction, which fails if pst_produce was refused
+ * meanwhile. After any other error that is not fatal, call pst_transaction_abort_and_rewind.  These two are
+ * part of normal operation:
  * - PST_ERR_REVOKED if a rebalance has taken a partition of these records, even if it has come back;
  * - PST_KAFKA_TRANSACTION_ABORTABLE, for example after pst_consumer_mark_failed.
  * To keep the work that a rebalance would undo, commit in the rebalance callback and begin again. */
@@ -203,6 +215,9 @@ PST_PUBLIC pst_err_t pst_transaction_abort_and_rewind(struct pst_producer *produ
  * partitions.  That consumer must have enable.auto.commit=false.  The `outcome` fields are not set: if one
  * offset fails, the whole call fails.  Marks do not limit these offsets: pass only those whose results are
  * in the transaction.  Unlike in pst_consumer_commit, a NULL list means no offsets.
+ *
+ * After a timeout, a call with the same offsets is the repeat, and other offsets are sent after them.  You
+ * may also go on to produce and commit: the commit waits for all offsets, and fails if they do.
  *
  * If you poll more than once for a transaction, a rebalance can take records that you have polled, and they
  * are then read again.  Drop their results, or end the transaction, in the rebalance callback.  The call

@@ -55,20 +55,42 @@ PST_PUBLIC pst_err_t pst_share_subscribe(struct pst_share_consumer *consumer, co
 PST_PUBLIC pst_err_t pst_share_poll(struct pst_share_consumer *consumer, int64_t timeout_ms,
                                     struct pst_share_message *messages, size_t room, size_t *ret_count,
                                     struct pst_error *error);
+/* Gets a file descriptor for poll(2), epoll or an event library.  When it is readable, call pst_share_poll
+ * with a timeout of 0 until it returns PST_ERR_TIMED_OUT, which resets the descriptor.  From then on, the
+ * consumer fetches that poll's `room` of records in the background.  Their locks run while they wait for your
+ * next poll.  A poll releases unfinished records, so do not watch the descriptor while you have any.  The
+ * loop needs no timer.  The consumer owns the descriptor: do not read or close it. */
+PST_PUBLIC pst_err_t pst_share_fd(struct pst_share_consumer *consumer, int *ret_fd, struct pst_error *error);
 /* Sets the acknowledgement of a record that the last poll returned.  The next poll, commit or close sends it;
  * until then another call replaces it.  Does not block. */
 PST_PUBLIC pst_err_t pst_share_acknowledge(struct pst_share_consumer *consumer,
                                            const struct pst_share_message *message,
                                            enum pst_acknowledgement type, struct pst_error *error);
+
+#define PST_DELAY_DEFAULT (-1)      /* the wait that the queue or group sets for this attempt */
+#define PST_DELAY_MAX_MS  604800000 /* seven days */
+
+/* Like pst_share_acknowledge with PST_ACK_RELEASE or PST_ACK_REJECT, for a record whose processing has
+ * failed. If that makes it a dead letter, the letter has the first 1,000 bytes of `reason`, which is copied
+ * and may be NULL.  A released record comes again after delay_ms; a rejection takes only PST_DELAY_DEFAULT.
+ * Each such record costs a request of its own.
+ *
+ * Apache Kafka ignores the reason.  It cannot delay a record, nor can Penstock 1, so with them a delay
+ * returns PST_ERR_UNSUPPORTED and changes nothing. */
+PST_PUBLIC pst_err_t pst_share_fail(struct pst_share_consumer *consumer,
+                                    const struct pst_share_message *message, enum pst_acknowledgement type,
+                                    const char *reason, int64_t delay_ms, struct pst_error *error);
 /* Sends the acknowledgements and blocks until the brokers have stored them.  Returns the first error of any
  * acknowledgement since the last commit, such as INVALID_RECORD_STATE after a lock has expired.  Such a
- * record may be delivered again. */
+ * record may be delivered again.  After PST_ERR_TIMED_OUT they are still being sent, and the descriptor
+ * becomes readable when they are done; repeat the call after your polls. */
 PST_PUBLIC pst_err_t pst_share_commit(struct pst_share_consumer *consumer, int64_t timeout_ms,
                                       struct pst_error *error);
 /* Like pst_consumer_wakeup. */
 PST_PUBLIC void pst_share_wakeup(struct pst_share_consumer *consumer);
 /* Commits, releases all other records and leaves the group.  Blocks for at most timeout_ms; the consumer is
- * closed whatever the result.  Afterwards, only pst_share_consumer_free may be called. */
+ * closed whatever the result.  After PST_ERR_TIMED_OUT the work goes on until pst_share_consumer_free, and
+ * you may repeat the call, for example when the descriptor is readable.  No other call is allowed. */
 PST_PUBLIC pst_err_t pst_share_consumer_close(struct pst_share_consumer *consumer, int64_t timeout_ms,
                                               struct pst_error *error);
 

@@ -7,6 +7,7 @@ from tests.harness.penstock import BUILD, TMP, Broker, left_out
 
 SANITIZED = os.path.basename(os.path.normpath(BUILD)) in ("asan", "tsan", "fuzz")
 MAY_GROW = "pst_broker_health", "pst_log_dirs"  # results that the library allocates, one at a time
+OPAQUE = "pst_consumer", "pst_producer"  # abidw takes them for public, because their private headers have the names of public ones
 
 
 def compile(compiler, source, output, *flags):
@@ -57,7 +58,10 @@ def programs_linked_with_the_previous_release_go_on_working():
     subprocess.run(["abidw", "--headers-dir", os.path.join(ROOT, "client/include"), "--drop-private-types", "--no-show-locs",
                     "--out-file", now, os.path.join(BUILD, "libpenstock.so.0")], check=True)
     harmless = pathlib.Path(TMP, "harmless")
-    harmless.write_text("".join("[suppress_type]\ntype_kind = struct\nname = %s\nhas_data_member_inserted_at = end\n" % name for name in MAY_GROW))
+    harmless.write_text("".join("[suppress_type]\ntype_kind = struct\nname = %s\nhas_data_member_inserted_at = end\n" % name for name in MAY_GROW) +
+                        "".join("[suppress_type]\ntype_kind = struct\nname = %s\n" % name for name in OPAQUE))
+    headers = "".join(header.read_text() for header in pathlib.Path(ROOT, "client/include/penstock").glob("*.h"))
+    assert all("struct %s;" % name in headers and "struct %s {" % name not in headers for name in OPAQUE)
     done = subprocess.run(["abidiff", "--no-added-syms", "--no-architecture", "--suppressions", harmless, baseline, now], capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
 

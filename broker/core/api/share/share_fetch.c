@@ -162,7 +162,7 @@ static void respond_share_fetch(struct call *call)
     bool is_filled = false;
 
     CALL_RESPONSE(share_fetch_response, response);
-    response.can_undo = ((const struct share_fetch_request *)call->request)->wants_undo;
+    response.can_delay = response.can_undo = ((const struct share_fetch_request *)call->request)->wants_undo;
     if (request->has_waited) /* waiting for records does not count as request time */
         call->begun_us = clock_monotonic_us(call->env->clock);
     if (slices != NULL)
@@ -295,10 +295,15 @@ void api_handle_share_acknowledge(struct call *call)
     const struct share_acknowledge_request *body = call->request;
 
     BEGIN_SHARE_CALL(body)
+    if (body->delay_ms < GROUP_BACKOFF || body->delay_ms > DUE_MS_MAX) {
+        call_refuse(call, KAFKA_INVALID_REQUEST);
+        return;
+    }
     if (body->by_receipt)
         read_receipt_acks(body, &share->request);
-    else if (!str_is_null(body->reason))
-        share->request.options = (struct ack_options){.delay_ms = GROUP_BACKOFF, .reason = body->reason};
+    else
+        share->request.options = (struct ack_options){.delay_ms = body->delay_ms, .reason = body->reason};
+    share->request.has_delay = body->delay_ms != GROUP_BACKOFF;
     share->request.undoes_delivery = body->undoes_delivery;
     share_request_submit(call->env->shares, &share->request);
 }
