@@ -33,6 +33,7 @@ static const struct {
     {"==", WHERE_COMPARE, IS_EQUAL},
     {"=", WHERE_COMPARE, IS_EQUAL},
     {"!=", WHERE_COMPARE, IS_OTHER},
+    {"<>", WHERE_COMPARE, IS_OTHER},
     {"<=", WHERE_COMPARE, IS_LESS | IS_EQUAL},
     {">=", WHERE_COMPARE, IS_GREATER | IS_EQUAL},
     {"<", WHERE_COMPARE, IS_LESS},
@@ -167,7 +168,7 @@ static struct where_term *parse_where_literal(struct where_parser *parser, struc
     struct where_literal *literal = where->literals + where->literal_count;
     bool is_quoted = parser->rest.at[0] == '"' || parser->rest.at[0] == '\'';
     struct str start = parser->rest;
-    const char *flaw;
+    const char *flaw = NULL;
 
     if (where->literal_count == WHERE_LITERALS_MAX)
         return refuse_where(parser, "the filter has too many values");
@@ -176,10 +177,12 @@ static struct where_term *parse_where_literal(struct where_parser *parser, struc
         return NULL;
     where->literal_count++;
     term->literals = literal - term->literal_count++;
-    if (term->kind != WHERE_COMPARE || where->is_stored)
-        return term;
-    where_literal_read_time(literal);
-    flaw = where_literal_flaw(literal, term->field.source);
+    if (term->kind == WHERE_COMPARE && !where->is_stored) {
+        where_literal_read_time(literal);
+        flaw = where_literal_flaw(literal, term->field.source);
+    } else if (term->kind == WHERE_CONTAINS && term->field.source == FIELD_OF_TIMESTAMP) {
+        flaw = "timestamp is not text; compare it with >, < or between";
+    }
     if (flaw == NULL)
         return term;
     parser->rest = start;
@@ -205,7 +208,7 @@ static bool is_empty_range(const struct where_term *term)
     int order;
 
     if (low->is_time && high->is_time)
-        return low->time.seconds > high->time.seconds;
+        return where_times_compare(&low->time, &high->time) > 0;
     /* '9' and '10' are in order for a field that is a number, and '10' and '9' for one that is text. */
     if (json_numbers_compare(low->text, high->text, &order) && order <= 0)
         return false;

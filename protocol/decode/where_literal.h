@@ -13,7 +13,8 @@ enum literal_kind { LITERAL_TEXT, LITERAL_NUMBER, LITERAL_WORD /* true, false or
 struct where_literal {
     enum literal_kind kind;
     unsigned outcomes;
-    struct str text; /* borrowed */
+    struct str text;   /* borrowed */
+    bool orders_times; /* it asks for an order, and knows times from other text */
     bool is_time;
     struct time_value time;
 };
@@ -22,6 +23,8 @@ struct where_literal {
 void where_literal_read_time(struct where_literal *literal);
 /* Returns a static text if a field of this source can never be compared with the literal, or else NULL. */
 const char *where_literal_flaw(const struct where_literal *literal, enum field_source source);
+/* Returns a number below, at or above 0. */
+int where_times_compare(const struct time_value *a, const struct time_value *b);
 /* Returns how a field's value compares with the literal. `kind` is that of a JSON value, whose string must be
  * without its quotes, or 0 for plain bytes. */
 unsigned where_literal_compare(const struct where_literal *literal, enum field_source source, struct str text,

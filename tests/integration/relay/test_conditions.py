@@ -35,6 +35,7 @@ def a_bad_or_expensive_condition_is_refused_with_its_remedy() -> None:
                              ("key = 'user:7'", "Put a colon in front"), ("key = 'user:7' andd", "Put a colon in front"),
                              ("header.a:b exists", "Put a colon in front"), ("key = 'a:b' || key = 1", "Put a colon in front"),
                              ("key = user:7", "Put a colon in front"), ("not (header.at>12:30)", "Put a colon in front"),
+                             ("key in ('a:b')", "Put a colon in front"), ("header.at between 1:30 and 2:30", "Put a colon in front"),
                              ("header.url contains http://a", "Put a colon in front"), (" :key = 'user:7'", "Expected a header")):
         for kind, setting in ((GROUP, SHARE), (TOPIC, COPY)):
             error, text = alter(client, kind, "refused", {setting: condition})

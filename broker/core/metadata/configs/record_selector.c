@@ -63,7 +63,9 @@ static bool compares_key_or_header(struct str text)
         if (memchr("=<>", text.at[i], 3) != NULL)
             return true;
     }
-    return memmem(text.at, text.length, " contains ", strlen(" contains ")) != NULL;
+    return memmem(text.at, text.length, " contains ", strlen(" contains ")) != NULL ||
+           memmem(text.at, text.length, " between ", strlen(" between ")) != NULL ||
+           memmem(text.at, text.length, " in (", strlen(" in (")) != NULL;
 }
 
 /* A condition with a mistake counts too, if its first colon follows a comparison or a quote that opens a

@@ -12,6 +12,7 @@
 
 #define EXPECTED_TIME                                                                                        \
     "expected a time in quotes, such as '2024-05-01T13:00+02:00' or '-1h', or milliseconds since 1970"
+#define EXPECTED_TIME_RANGE "timestamp is not text; compare it with >, < or between"
 
 static enum pst_status test_value(const char *text, const char *value)
 {
@@ -119,6 +120,26 @@ static void times_are_compared_as_instants(void **state)
                times, PST_NOT_FOUND);
 }
 
+static void a_time_is_not_ordered_against_other_text(void **state)
+{
+    const char *texts =
+        "{\"at\":\"2024-05-01T10:00:00Z\",\"java\":\"2024-05-01T12:00:00+02:00[Europe/Oslo]\",\"none\":\"\","
+        "\"sql\":\"2024-05-01 10:00:00 UTC\",\"mail\":\"Wed, 01 May 2024 10:00:00 "
+        "GMT\",\"tel\":\"+4712345678\","
+        "\"go\":\"2024-05-01 12:00:00.5 +0200 CEST\",\"id\":\"2024-05-01/order-7\"}";
+
+    (void)state;
+    expect_all((const char *[]){"java = '2024-05-01T10:00Z'", "sql = '2024-05-01T10:00Z'",
+                                "go = '2024-05-01T10:00:00.5Z'", "id between '2024-05-01' and '2024-05-02'",
+                                "tel between '+47' and '+48'", "at > '2024-04'", "at < '2024-05-01T11'",
+                                "mail != '2024-05-01'", "id > '2024-05-01/a'", NULL},
+               texts, PST_OK);
+    expect_all((const char *[]){"java > '2024-05-01T11:00Z'", "sql > '-1h'", "mail > '-1h'", "id > '-1h'",
+                                "none < '2024-05-01'", "mail not between '2024-05-01' and '2024-05-02'",
+                                "at < '2024-4-1'", "at < 'yesterday'", "at > '2024-02-30'", NULL},
+               texts, PST_NOT_FOUND);
+}
+
 static void a_search_finds_escaped_text(void **state)
 {
     const char *escaped =
@@ -152,6 +173,8 @@ static void a_stored_condition_keeps_comparing_bytes(void **state)
     (void)state;
     assert_int_equal(test_stored_key("key = '2024-05-01'", "2024-05-01T00:00:00Z"), PST_NOT_FOUND);
     assert_int_equal(test_stored_key("key >= '2024-05-02'", "2024-05-02T01:00:00+02:00"), PST_OK);
+    assert_int_equal(test_stored_key("key < 'a'", "2024-05-02T01:00:00Z"), PST_OK);
+    assert_int_equal(test_stored_key("key > '2024-05-01T10:00' and key <> 'a'", "b"), PST_OK);
     assert_int_equal(test_stored_key("key contains 'ö'", "{\"a\":\"\\u00f6\"}"), PST_NOT_FOUND);
     assert_int_equal(test_stored_key("key in ('eu', 'us') and header.test is null", "us"), PST_OK);
 }
@@ -221,6 +244,11 @@ static void mistakes_are_located(void **state)
         {"a is 5", "where: at \"5\": expected is null or is not null"},
         {"partition in (1, true)", "where: at \"true)\": expected a number"},
         {"timestamp > 1714568400", "where: at \"1714568400\": " EXPECTED_TIME},
+        {"timestamp > 1714568400.5", "where: at \"1714568400.5\": " EXPECTED_TIME},
+        {"timestamp < 20240501", "where: at \"20240501\": " EXPECTED_TIME},
+        {"timestamp contains '2024-05'", "where: at \"'2024-05'\": " EXPECTED_TIME_RANGE},
+        {"a between '2024-05-01T10:00:00.9' and '2024-05-01T10:00:00.1'",
+         "where: at \"'2024-05-01T10:00:00\": no value lies between these; write the lower one first"},
         {"timestamp > '2024-02-30'", "where: at \"'2024-02-30'\": " EXPECTED_TIME},
     };
     char reason[FILTER_REASON_BYTES], deep[1000];
@@ -243,6 +271,7 @@ int main(void)
         cmocka_unit_test(comparisons_are_exact),
         cmocka_unit_test(lists_ranges_and_null_work_as_in_sql),
         cmocka_unit_test(times_are_compared_as_instants),
+        cmocka_unit_test(a_time_is_not_ordered_against_other_text),
         cmocka_unit_test(a_search_finds_escaped_text),
         cmocka_unit_test(a_stored_condition_keeps_comparing_bytes),
         cmocka_unit_test(a_field_that_could_never_be_compared_is_named),
