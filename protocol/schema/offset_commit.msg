@@ -15,6 +15,10 @@ message OffsetCommitRequest request 8 0-10 flexible 8+ {
             CommittedMetadata string 0+ null 0+
         }
     }
+    # A Penstock extension, for one partition: the coordinator removes all members and commits, but only if the
+    # committed offset is ExpectedOffset (-1: none). Otherwise the error is INVALID_UPDATE_VERSION.
+    RemovesMembers bool 8+ tag 1000 ignorable
+    ExpectedOffset int64 8+ tag 1001 ignorable
 }
 
 message OffsetCommitResponse response 8 0-10 flexible 8+ {

@@ -41,6 +41,7 @@ struct groups {
     int64_t reset_value;    /* offset, shift, or milliseconds since 1970 */
     const char *reset_file; /* with RESET_OFFSET, the file that holds the offsets */
     const char *digest;
+    int64_t skip_offset; /* -1: not given */
     bool export_csv;
     /* Receives the partitions after a reset or a deletion of offsets; may be NULL. */
     void (*on_done)(const char *group, const struct offsets_plan *plan);
@@ -101,6 +102,7 @@ extern const struct cli_syntax groups_syntax;
 /* Verbs; `arg` is the struct groups. */
 int groups_list(void *arg);
 int groups_reset(void *arg);
+int groups_skip(void *arg);
 int groups_delete_offsets(void *arg);
 
 #endif

@@ -67,10 +67,16 @@ static void note_change_result(struct group_change *it, struct str topic, enum k
 
 static bool commit_targets(struct group_change *it)
 {
-    struct offset_commit_request request = {it->group->name, -1, STR_LITERAL(""), .retention_time_ms = -1};
+    bool is_skip = it->plan->is_skip;
+    struct offset_commit_request request = {it->group->name,
+                                            -1,
+                                            STR_LITERAL(""),
+                                            .retention_time_ms = -1,
+                                            .removes_members = is_skip,
+                                            .expected_offset = is_skip ? it->plan->at->old : 0};
     struct offset_commit_response response;
 
-    FILL_TOPICS(it, request, name, change->target, -1, -1, STR_LITERAL(""));
+    FILL_TOPICS(it, request, name, change->target, -1, -1, str_of(is_skip ? SKIP_METADATA : ""));
     if (!send_change(it, API_OFFSET_COMMIT, 9, 2, &request, &response))
         return false;
     NOTE_RESULTS(it, response.topics, name, str_null());
@@ -153,9 +159,11 @@ static bool execute_change(struct group_client *client, struct group_state *grou
                                str_of(arena_str_dup(client->arena, str_of(client->problem))));
         if (it.error == KAFKA_NONE || (it.error == KAFKA_GROUP_ID_NOT_FOUND && is_in_doubt && plan == NULL))
             return true;
-        is_retry = kafka_error_is_retriable(it.error) && it.error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+        is_retry = kafka_error_is_retriable(it.error) && it.error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
+                   it.error != KAFKA_UNSTABLE_OFFSET_COMMIT;
         is_in_doubt |= is_retry || it.error == KAFKA_UNKNOWN_SERVER_ERROR;
     } while (is_retry && group_pause(client, began_us));
+    client->is_in_doubt = is_in_doubt;
     if (it.message.length == 0)
         it.message = str_of(kafka_error_text(it.error));
     return group_fail(client, it.error, "%s: %.*s%s%.*s",
@@ -170,6 +178,11 @@ bool group_reset_offsets(struct group_client *client, struct group_state *group,
 {
     return plan->count == 0 ||
            execute_change(client, group, plan, group_is_share(group) ? set_start_offsets : commit_targets);
+}
+
+bool group_commit_skip(struct group_client *client, struct group_state *group, struct offset_change *change)
+{
+    return execute_change(client, group, &(struct offsets_plan){change, 1, .is_skip = true}, commit_targets);
 }
 
 bool group_delete_offsets(struct group_client *client, struct group_state *group,

@@ -7,6 +7,9 @@
 
 MUST_CHECK bool group_reset_offsets(struct group_client *client, struct group_state *group,
                                     const struct offsets_plan *plan);
+/* Also removes the members. Fails with INVALID_UPDATE_VERSION unless the old offset is the committed one. */
+MUST_CHECK bool group_commit_skip(struct group_client *client, struct group_state *group,
+                                  struct offset_change *change);
 MUST_CHECK bool group_delete_offsets(struct group_client *client, struct group_state *group,
                                      const struct offsets_plan *plan);
 MUST_CHECK bool group_delete_whole(struct group_client *client, struct group_state *group);

@@ -12,6 +12,7 @@ struct group_client {
     /* A function of this folder that returns false has set these two. */
     enum kafka_error error; /* INVALID_REQUEST also stands for a refusal that Kafka has no code for */
     char problem[1024];
+    bool is_in_doubt; /* the last change has failed, but may still take effect */
 
     /* private */
     bool has_silent_broker;

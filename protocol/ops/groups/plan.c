@@ -29,8 +29,8 @@ struct planning {
 
 /* ---- groups ---- */
 
-static bool check_group_permission(struct group_client *client, const struct group_state *group,
-                                   enum acl_operation operation)
+bool group_check_permission(struct group_client *client, const struct group_state *group,
+                            enum acl_operation operation)
 {
     return group->error != KAFKA_NONE || group->operations < 0 ||
            ((uint32_t)group->operations & ACL_BIT(operation)) != 0 ||
@@ -72,7 +72,7 @@ bool group_plan_deletion(struct group_client *client, struct group_state *group)
     struct str queue;
 
     if (!groups_read(client, group, 1) || !group_is_known(client, group, KAFKA_TOPIC_AUTHORIZATION_FAILED) ||
-        !check_group_permission(client, group, ACL_DELETE) || !check_group_is_idle(client, group))
+        !group_check_permission(client, group, ACL_DELETE) || !check_group_is_idle(client, group))
         return false;
     return group->lags.count == 0 || str_is_null(queue = find_queue_of_redrives(client, group)) ||
            group_fail(client, KAFKA_POLICY_VIOLATION,
@@ -105,7 +105,7 @@ static bool read_planned_group(struct planning *it, enum acl_operation operation
     if (it->request->is_as_in_kafka && group_is_share(group))
         return group_fail(it->client, KAFKA_INVALID_REQUEST,
                           "it is a share group: change it with penstock groups");
-    return it->request->only_shows || check_group_permission(it->client, group, operation);
+    return it->request->only_shows || group_check_permission(it->client, group, operation);
 }
 
 static bool choose_partitions(struct planning *it, struct chosen_partition wanted)

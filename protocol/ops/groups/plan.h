@@ -5,6 +5,7 @@
 #ifndef PENSTOCK_PROTOCOL_OPS_GROUPS_PLAN_H
 #define PENSTOCK_PROTOCOL_OPS_GROUPS_PLAN_H
 
+#include "protocol/acl.h"
 #include "protocol/groups/offset_reset.h"
 #include "protocol/ops/groups/state.h"
 
@@ -43,12 +44,16 @@ struct offset_change {
 struct offsets_plan {
     struct offset_change *at; /* sorted by topic and partition */
     int32_t count;
+    bool is_skip; /* see group_commit_skip */
     /* only for a reset */
     int64_t again, skipped; /* records; upper bounds for a share group that has finished some out of order */
     struct str digest;      /* has the targets, and a hash of all else that the plan depends on */
     bool is_outdated; /* the reason for the failure: the plan of the request's digest is not possible now */
 };
 
+/* For a group that has been read, and ACL_READ or ACL_DELETE. */
+MUST_CHECK bool group_check_permission(struct group_client *client, const struct group_state *group,
+                                       enum acl_operation operation);
 MUST_CHECK bool group_plan_reset(struct group_client *client, struct group_state *group,
                                  const struct offsets_request *request, struct offsets_plan *ret);
 /* The plan has those of the chosen partitions in which the group has a position. A share group loses whole

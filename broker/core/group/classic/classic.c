@@ -338,6 +338,20 @@ static void clear_classic_group(struct shard *shard, struct group *group, enum k
     classic_group_free(classic);
 }
 
+/* A pending member would delay the record of the empty group, and a reload would bring the others back. */
+static void remove_classic_members(struct shard *shard, struct group *group)
+{
+    LIST_FOR_EACH (link, &group->classic->pending) {
+        struct classic_pending *pending = CONTAINER_OF(link, struct classic_pending, link);
+
+        shard_timer_stop(shard, &pending->expiry);
+        classic_pending_remove(pending);
+    }
+    LIST_FOR_EACH (link, &group->classic->members)
+        classic_drop_member(shard, CONTAINER_OF(link, struct classic_member, link), KAFKA_UNKNOWN_MEMBER_ID);
+    classic_rebalance(shard, group);
+}
+
 const struct group_protocol classic_protocol = {
     .type = "classic",
     .upgrades_to_consumer = true,
@@ -357,6 +371,7 @@ const struct group_protocol classic_protocol = {
     .heartbeat = classic_heartbeat,
     .leave = classic_leave,
     .loaded = classic_group_loaded,
+    .remove_members = remove_classic_members,
     .write_tombstones = write_tombstones,
     .clear = clear_classic_group,
 };

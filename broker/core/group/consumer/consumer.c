@@ -345,6 +345,22 @@ fail:
     shard_refuse(shard, request, KAFKA_UNKNOWN_SERVER_ERROR);
 }
 
+static void remove_all_consumers(struct shard *shard, struct group *group)
+{
+    struct consumer_member **members =
+        arena_array(shard->scratch, group->consumer->member_count, sizeof(struct consumer_member *));
+    uint32_t count = 0;
+
+    if (members == NULL) {
+        shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
+        return;
+    }
+    LIST_FOR_EACH (link, &group->consumer->members)
+        members[count++] = CONTAINER_OF(link, struct consumer_member, link);
+    consumer_remove_members(shard, group, members, count);
+    arena_clear(shard->scratch);
+}
+
 const struct group_protocol consumer_protocol = {
     .type = "consumer",
     .reverts_to_classic = true,
@@ -364,6 +380,7 @@ const struct group_protocol consumer_protocol = {
     .heartbeat = consumer_classic_heartbeat,
     .leave = consumer_classic_leave,
     .loaded = consumer_group_loaded,
+    .remove_members = remove_all_consumers,
     .write_tombstones = consumer_write_tombstones,
     .clear = clear_consumer_group,
 };

@@ -75,6 +75,9 @@ struct group_protocol {
     /* ---- lifecycle ---- */
     void (*loaded)(struct shard *shard, struct group *group); /* after the log's replay: starts timers */
     void (*topics_deleted)(struct shard *shard, struct group *group); /* see shard->image; may be NULL */
+    /* Removes all members and writes that, but keeps the epochs. The group must have members. NULL for a
+     * protocol without committed offsets. */
+    void (*remove_members)(struct shard *shard, struct group *group);
     /* Writes tombstones for all of the group's records except its offsets. */
     void (*write_tombstones)(struct shard *shard, struct group *group);
     /* Frees the protocol's state and members. Their waiting requests fail with `error`. */

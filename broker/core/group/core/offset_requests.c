@@ -7,6 +7,7 @@
 #include "broker/core/metadata/configs/mirrored_topics.h"
 #include "broker/core/metadata/image/image.h"
 #include "broker/core/options/options.h"
+#include "common/os/logger.h"
 #include "common/utf8.h"
 #include "protocol/error_codes.h"
 #include "protocol/message_array.h"
@@ -14,6 +15,8 @@
 #include "msg/offset_commit.h"
 #include "msg/offset_commit_log.h"
 #include "msg/offset_fetch.h"
+
+#include <inttypes.h>
 
 #define VALUE_VERSION          4 /* the version that Kafka writes */
 #define VALUE_VERSION_EXPIRING 1 /* the version that has an expiry time */
@@ -182,6 +185,34 @@ static bool has_known_partition(const struct shard *shard, const struct offset_c
     return false;
 }
 
+/* For a commit with RemovesMembers. No member can join or commit between the check, the removal and the
+ * commit, and a removed member cannot commit its old position afterwards. */
+static enum kafka_error empty_group_for_commit(struct shard *shard, struct group *group,
+                                               const struct offset_commit_request *commit)
+{
+    const struct offset_commit_request_topic *topic = commit->topics;
+    const struct committed *now;
+
+    if (commit->topics_count != 1 || topic->partitions_count != 1)
+        return KAFKA_INVALID_REQUEST;
+    if (group == NULL || group->protocol->remove_members == NULL)
+        return KAFKA_GROUP_ID_NOT_FOUND;
+    now = offsets_find(&group->offsets, topic->name, topic->partitions->partition_index);
+    if ((now == NULL ? -1 : now->offset) != commit->expected_offset)
+        return KAFKA_INVALID_UPDATE_VERSION;
+    if (txn_offsets_are_open(group, topic->name, topic->partitions->partition_index))
+        return KAFKA_UNSTABLE_OFFSET_COMMIT;
+    if (!shard_is_writable(shard))
+        return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    LOG_INFO("group.record.skipped", "group=%s topic=%.*s partition=%d next_offset=%" PRId64 " members=%u",
+             group->id, STR_FORMAT(topic->name), topic->partitions->partition_index,
+             topic->partitions->committed_offset, group->protocol->member_count(group));
+    if (group->protocol->member_count(group) > 0)
+        group->protocol->remove_members(shard, group);
+    shard_end_operation(shard);
+    return KAFKA_NONE;
+}
+
 static enum kafka_error find_committing_group(struct shard *shard, const struct offset_commit_request *commit,
                                               bool transactional, int16_t version, struct group **ret)
 {
@@ -193,6 +224,8 @@ static enum kafka_error find_committing_group(struct shard *shard, const struct 
     enum kafka_error error;
 
     *ret = group_find(shard, commit->group_id);
+    if (commit->removes_members)
+        return empty_group_for_commit(shard, *ret, commit);
     if (*ret != NULL) {
         error = (*ret)->protocol->check_commit(shard, *ret, &caller);
         return error != KAFKA_NONE ? error : check_partitions(shard, *ret, &caller, commit);

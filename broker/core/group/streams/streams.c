@@ -236,6 +236,12 @@ static void clear_streams_group(struct shard *shard, struct group *group, enum k
     streams_group_free(shard, group->streams);
 }
 
+static void expel_streams_members(struct shard *shard, struct group *group)
+{
+    LIST_FOR_EACH (link, &group->streams->members)
+        streams_expel(shard, CONTAINER_OF(link, struct streams_member, link));
+}
+
 const struct group_protocol streams_protocol = {
     .type = "streams",
     .reverts_to_classic = true,
@@ -254,6 +260,7 @@ const struct group_protocol streams_protocol = {
     .sync = group_refuse_classic_member,
     .heartbeat = group_refuse_classic_member,
     .loaded = streams_group_loaded,
+    .remove_members = expel_streams_members,
     .write_tombstones = streams_write_tombstones,
     .clear = clear_streams_group,
 };

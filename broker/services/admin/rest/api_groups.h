@@ -13,4 +13,7 @@ void handle_delete_group(struct http_call *call);
 void handle_reset_offsets(struct http_call *call);
 void handle_delete_group_offsets(struct http_call *call);
 
+/* Defined in api_group_skip.c. */
+void handle_skip_record(struct http_call *call);
+
 #endif
