@@ -71,7 +71,7 @@ AREAS = {
                   """unit/broker/core/group unit/broker/core/coordinator integration/groups */test_client_group.c */test_oracle.py
                   */test_shared_tables.py sim/broker fuzz/fuzz_group_log.c fuzz/fuzz_streams_topology.c"""),
     "group_operations": Area("protocol/ops/groups client/cli/groups", "*/test_group_operations.py */test_*_lag.py */test_lag_and_health.py "
-                             "*/test_streams_tools.py */test_cli_share.py */test_kafka_tools.py"),
+                             "*/test_streams_tools.py */test_cli_share.py */test_kafka_tools.py */test_skip_record.py"),
     "txn": Area("broker/core/txn broker/core/coordinator protocol/ops/transactions",
                 """unit/broker/core/txn sim/node sim/broker fuzz/fuzz_txn_log.c */test_*transactions.* */test_txn_power_loss.py */test_responses.py
                 */test_abort_race.py"""),

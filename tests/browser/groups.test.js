@@ -151,3 +151,28 @@ test('a paused queue and the progress of its redrives do not look like failed ap
     assert.deepEqual(cutOff, []);
   });
 });
+
+test('a skip shows the record, and does nothing once the group has moved on', () => {
+  fill('stuck', '1', 0, 2);
+  command('produce -t stuck -p 0', 'good\n<b>poison</b>\nworse\nnext\n');
+  command('groups reset-offsets stuck -t stuck:0 --to-offset 1 --execute');
+  return asUser('root', 'groups/stuck', async (page) => {
+    await page.getByRole('link', { name: 'Skip a record…' }).click();
+    await button(page, 'Show the record').click();
+    await page.getByText('name one: stuck:0, stuck:1').waitFor();
+    await page.getByLabel('Partition').selectOption('stuck:0');
+    await button(page, 'Show the record').click();
+    await page.getByText('<b>poison</b>').waitFor();
+    await look(page, 'skip-plan');
+    assert.deepEqual(await findBarriers(page), []);
+    command('groups skip stuck -t stuck:0 --offset 1 --execute');
+    await button(page, 'Skip this record').click();
+    await page.getByText('no longer at that record').waitFor();
+    assert.deepEqual(committed('stuck'), [2, 1]);
+    await button(page, 'Show the record').click();
+    await page.getByText('worse').waitFor();
+    await button(page, 'Skip this record').click();
+    await page.getByText('Skipped stuck:0, offset 2').waitFor();
+    assert.deepEqual(committed('stuck'), [3, 1]);
+  }, { allowed: /400|401|409|422/ });
+});

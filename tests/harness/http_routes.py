@@ -50,6 +50,12 @@ def planned_reset(broker):
     return reset | {"execute": True, "digest": broker.ask("POST", "/groups/readers/offsets", reset)[1]["digest"]}
 
 
+def planned_skip(broker):
+    broker.cli("produce", "-t", "t", "-p", "0", stdin="poison\n")
+    broker.cli("groups", "reset-offsets", "readers", "-t", "t:0", "--to-earliest", "--execute")
+    return {"execute": True, "digest": broker.ask("POST", "/groups/readers/skip", {"topic": "t", "partition": 0})[1]["digest"]}
+
+
 ACLS = {"acls": [{"principal": "User:eve", "permission": "ALLOW", "operation": "READ", "resource": "TOPIC", "name": "t"}]}
 OUTSIDE_THE_API = [
     *(Row("GET " + path, PUBLIC) for path in ("/", "/console/{index.html}", "/health", "/health/live", "/health/ready")),
@@ -93,6 +99,7 @@ JSON_API = below(
     *(Row("GET /groups/{readers}" + path, "DESCRIBE Group readers") for path in ("", "/offsets")),
     Row("GET /groups/{readers}/offsets", "DESCRIBE Group readers, DESCRIBE Topic t", hides='"t"'),
     Row("GET /groups/{jobs}/delivery", "DESCRIBE Group jobs"),
+    Row("POST /groups/{readers}/skip", "READ Group readers, READ Topic t", planned_skip),
     Row("POST /groups/{readers}/offsets", "READ Group readers, READ Topic t", planned_reset),
     Row("DELETE /groups/{readers}/offsets", "DELETE Group readers, READ Topic t", {"topic": "t"}),
     Row("DELETE /groups/{readers}", "DELETE Group readers"),

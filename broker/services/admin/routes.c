@@ -101,6 +101,8 @@ static const struct http_route routes[] = {
      HTTP_NO_RECORDS},
     {HTTP_DELETE, "/api/v1/groups/{}/offsets", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_delete_group_offsets,
      "name", HTTP_NO_RECORDS},
+    {HTTP_POST, "/api/v1/groups/{}/skip", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_skip_record, "name",
+     HTTP_READS_RECORDS},
     {HTTP_GET, "/api/v1/settings", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_broker_settings, "",
      HTTP_NO_RECORDS},
     {HTTP_PATCH, "/api/v1/settings", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_patch_broker_settings, "",

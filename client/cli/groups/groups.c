@@ -1,4 +1,4 @@
-/* penstock groups: list, describe, members, reset-offsets, delete-offsets, delete. */
+/* penstock groups: list, describe, members, reset-offsets, skip, delete-offsets, delete. */
 #include "client/cli/groups/groups.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/queue_warnings.h"
@@ -18,11 +18,14 @@ static const char usage[] =
     "       penstock groups describe [GROUP]...      (committed offsets, lag, assignments and dead letters)\n"
     "       penstock groups members [GROUP]...\n"
     "       penstock groups reset-offsets GROUP (-t TOPIC[:0,1,..])... WHERE [--execute]\n"
+    "       penstock groups skip GROUP [-t TOPIC:0 [--offset N]] [--execute]      (a poison record)\n"
     "       penstock groups delete-offsets GROUP (-t TOPIC[:0,1,..])...\n"
     "       penstock groups delete GROUP...\n"
     "\n"
     "reset-offsets only shows the new offsets unless --execute is given.  The group must have no members.\n"
     "WHERE is one of --to-..., --by-duration, --shift-by and --from-file.\n"
+    "skip shows the group's next record.  With --execute it removes the members, which join again, and\n"
+    "moves the group past that record.  First stop any consumer that commits without joining the group.\n"
     "For a share group, the offsets are its start offsets, and the lag counts its unfinished records.\n"
     "For a streams group, describe and members also show the tasks.\n";
 
@@ -31,7 +34,8 @@ static const char examples[] =
     "  penstock groups describe billing --waiting\n"
     "  penstock groups reset-offsets billing -t orders --to-earliest\n"
     "  penstock groups reset-offsets workers --share -t orders --to-earliest --execute\n"
-    "  penstock groups reset-offsets billing --all-topics --by-duration PT1H --execute\n";
+    "  penstock groups reset-offsets billing --all-topics --by-duration PT1H --execute\n"
+    "  penstock groups skip billing -t orders:0 --execute\n";
 
 static bool take_reset(struct groups *groups, enum offset_reset kind)
 {
@@ -126,7 +130,7 @@ static bool take_group_topic(void *arg, const char *value)
 static const struct cli_flag flags[] = {
     {0, "waiting", NULL, CLI_SWITCH(struct groups, shows_waiting), "describe",
      "also show the records that wait for delivery to the group's topics, and their lateness"},
-    {'t', "topic", "TOPIC[:0,1]", CLI_EACH(take_group_topic), "reset-offsets,delete-offsets",
+    {'t', "topic", "TOPIC[:0,1]", CLI_EACH(take_group_topic), "reset-offsets,skip,delete-offsets",
      "a topic, or some of its partitions; may be repeated"},
     {0, "all-topics", NULL, CLI_SWITCH(struct groups, all_topics), "reset-offsets",
      "every topic with a committed offset"},
@@ -146,8 +150,10 @@ static const struct cli_flag flags[] = {
      "create the group as a share group if it does not exist"},
     {0, "export", NULL, CLI_SWITCH(struct groups, export_csv), "reset-offsets",
      "print TOPIC,PARTITION,OFFSET lines for --from-file"},
-    {0, "digest", "DIGEST", CLI_TEXT(struct groups, digest), "reset-offsets",
+    {0, "digest", "DIGEST", CLI_TEXT(struct groups, digest), "reset-offsets,skip",
      "use the offsets of the plan that printed DIGEST, or fail if the group has changed"},
+    {0, "offset", "N", CLI_NUMBER(struct groups, skip_offset, 0, INT64_MAX), "skip",
+     "fail unless the group's next record has offset N"},
 };
 
 /* ---- what the verbs share ---- */
@@ -347,6 +353,7 @@ static const struct cli_verb verbs[] = {{"list", "", groups_list},
                                         {"describe", "[GROUP]...", groups_describe},
                                         {"members", "[GROUP]...", members},
                                         {"reset-offsets", "GROUP", groups_reset},
+                                        {"skip", "GROUP", groups_skip},
                                         {"delete-offsets", "GROUP", groups_delete_offsets},
                                         {"delete", "GROUP...", delete_groups},
                                         {NULL, NULL, NULL}};
@@ -356,7 +363,7 @@ const struct cli_syntax groups_syntax = {
 
 int cli_groups(int argc, char **argv)
 {
-    struct groups groups = {0};
+    struct groups groups = {.skip_offset = -1};
     int code = cli_read(&groups.cli, &groups_syntax, argc, argv, &groups);
 
     if (code == CLI_OK)

@@ -28,6 +28,7 @@ const SCREENS = [
   ['groups', 'groups', 'Groups'],
   ['groups/*', 'group', 'Group'],
   ['groups/*/reset', 'reset', 'Reset'],
+  ['groups/*/skip', 'skip', 'Skip'],
   ['transactions', 'transactions', 'Transactions'],
   ['security', 'users', 'Users'],
   ['security/acls', 'acls', 'Acls'],

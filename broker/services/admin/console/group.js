@@ -81,6 +81,7 @@ export function Group({ names: [group] }) {
     go('#/groups');
   };
   const actions = can_write && about.data && !about.data.queue && html`
+    ${needsReset && about.data.can_reset && html`<a class="button" href=${link(['groups', group, 'skip'])}>Skip a record…</a>`}
     ${topics.length > 0 && about.data.can_reset && html`
       <a class="button" href=${link(['groups', group, 'reset'])}>Reset offsets…</a>
       ${about.data.can_delete && html`<button type="button" onClick=${() => setDialog('offsets')}>Delete offsets…</button>`}
