@@ -28,9 +28,8 @@ static void read_job_header(struct json_item header, struct record_header *ret)
     if (JSON_READ_FIELDS(header, {"name", .text = &ret->key, .if_missing = "a header needs a name"},
                          {"value", .item = &value}, {"value_base64", .item = &value_base64}) &&
         is_queues_own_header(ret->key))
-        json_fail(
-            header,
-            "the queue sets the headers of delayed delivery itself; use the fields id, delay_ms and due_ms");
+        json_fail(header, "the queue sets the headers of delayed delivery itself; use the fields id and "
+                          "delay_ms, or due_ms");
     ret->value = read_job_bytes(value, value_base64);
 }
 

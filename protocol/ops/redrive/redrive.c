@@ -285,15 +285,23 @@ static bool has_reached_redrive_limit(struct redrive *run)
 
 static bool require_room_for_run(struct redrive *run)
 {
+    int64_t first = progress_first_of_run(run->group);
+
     if (run->options->only_lists || progress_has_room(&run->progress, run->group))
         return true;
-    return store_redrive_progress(run) &&
-           redrive_fail(
-               &run->client, KAFKA_NONE,
-               "the dead letters from %d:%" PRId64
-               " on are left, because the progress cannot note more than %d separate runs of them in a "
-               "partition: first redrive or discard the older ones that lie between them",
-               run->partition, progress_first_of_run(run->group), PROGRESS_AHEAD_MAX);
+    if (run->options->filter != NULL)
+        return redrive_fail(
+            &run->client, KAFKA_NONE,
+            "the matches in partition %d form more than %d separate runs, which the progress cannot note. "
+            "Go in steps: add \"offset < %" PRId64
+            "\" to the condition, and then redrive or discard the other dead letters below that offset",
+            run->partition, PROGRESS_AHEAD_MAX, first);
+    return redrive_fail(
+        &run->client, KAFKA_NONE,
+        "the dead letters from %d:%" PRId64
+        " on are left, because the progress cannot note more than %d separate runs of them in a "
+        "partition: first redrive or discard the older ones that lie between them",
+        run->partition, first, PROGRESS_AHEAD_MAX);
 }
 
 static bool handle_redrive_item(struct redrive *run, const struct redrive_item *item)

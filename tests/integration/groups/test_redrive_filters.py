@@ -159,9 +159,12 @@ def a_kill_at_any_request_repeats_and_hides_nothing() -> None:
 def too_many_scattered_matches_change_nothing() -> None:
     numbered("many", 3 * 140)
     for flags in [], ["--dry-run"]:
-        assert "separate runs" in failure("redrive", "dlq.many", "many", "--where", "third = 1", *flags).stderr
+        assert '"offset < 385"' in failure("redrive", "dlq.many", "many", "--where", "third = 1", *flags).stderr
     assert sent_back("many") == []
     assert len(broker.get("/topics/dlq.many/dead-letters?topic=many&limit=1000&where=third%3D1")["dead_letters"]) == 140
+    for condition in "offset < 385 and third = 1", "offset < 385", "third = 1":
+        broker.cli("redrive", "dlq.many", "many", "--where", condition)
+    assert sorted(sent_back("many")) == [n for n in range(420) if n < 385 or n % 3 == 1]
 
 
 proxy = HoldingProxy()
