@@ -26,6 +26,7 @@ message ListOffsetsRequest request 2 0-11 flexible 6+ {
     WantsGaps bool 6+ tag 1009 ignorable # asks for the gaps from FindFrom on (protocol/groups/offset_gaps.h)
     WantsKeys bool 6+ tag 1010 ignorable # asks for HasKeys
     KeepsJobs bool 6+ tag 1011 ignorable # from a broker that has reset these partitions of queues (broker/core/api/group/queue_reset.h)
+    WantsUnfinished bool 6+ tag 1030 ignorable # with WantsBacklog and one partition, asks for the ranges from FindFrom on
 }
 
 message ListOffsetsResponse response 2 0-11 flexible 6+ {
@@ -73,6 +74,18 @@ message ListOffsetsResponse response 2 0-11 flexible 6+ {
             }
             HasKeys bool 6+ tag 1020 ignorable # it would recognize the repeat of a job (protocol/idempotency_key.h)
             MayLackGaps bool 6+ tag 1021 ignorable # the search has not reached FindFrom
+            # For WantsUnfinished. The group has looked at no offset from UnseenOffset on; -1: not understood.
+            UnseenOffset int64 6+ tag 1030 default -1 ignorable
+            Unfinished []ListOffsetsUnfinishedRange 6+ tag 1031 ignorable { # the first ones that reach FindFrom
+                FirstOffset int64 6+
+                LastOffset int64 6+
+                DeliveryCount int16 6+
+                IsAcquired bool 6+
+                IsGivenUp bool 6+
+                IsBehindKey bool 6+
+                DueMs int64 6+ # when the lock or the back-off ends; -1: there is neither
+                Reason bytes 6+ # of the last failed delivery
+            }
         }
     }
 }

@@ -9,6 +9,7 @@ let daemon;
 let browser;
 
 const describe = (name) => JSON.parse(daemon.command(['queues', 'describe', name, '-J']));
+const waitingBodies = (page) => page.getByRole('region', { name: 'Waiting jobs' }).locator('td.most');
 const tile = (page, text) => page.locator('.numbers > div', { hasText: new RegExp(`^${text}(?!\\d)`) }).waitFor();
 
 before(async () => {
@@ -35,8 +36,8 @@ test('the overview counts dead letters, and names the address for clients', () =
 
 test('a queue lists only the jobs that wait, and says when it has no worker', async () => {
   const listed = async (page, last) => {
-    await page.locator('tr.record', { hasText: last }).waitFor();
-    return page.locator('tr.record .most').allInnerTexts();
+    await waitingBodies(page).filter({ hasText: last }).waitFor();
+    return waitingBodies(page).allInnerTexts();
   };
   daemon.command(['queues', 'create', 'print']);
   await daemon.post('queues/print/jobs', { jobs: ['retried', 'finished', 'running', 'new'].map((body) => ({ body, key: 'k' })) });
@@ -62,8 +63,28 @@ test('a queue whose worker has left lists neither its finished nor its purged jo
   daemon.command(['queues', 'purge', 'scan']);
   send(MARKUP);
   await browser.inPage('queues/scan', async (page) => {
-    await page.locator('tr.record').first().waitFor();
-    assert.deepEqual(await page.locator('tr.record .most').allInnerTexts(), [MARKUP, MARKUP]);
+    await waitingBodies(page).first().waitFor();
+    assert.deepEqual(await waitingBodies(page).allInnerTexts(), [MARKUP, MARKUP]);
+  });
+});
+
+test('a job is found by its id, and from the list of waiting jobs', async () => {
+  daemon.command(['queues', 'create', 'fax']);
+  await daemon.post('queues/fax/jobs', { jobs: [{ body: 'to ann', id: 'a/1' }, { body: 'to bob' }] });
+  const { jobs } = await daemon.post('queues/fax/receive', { wait_ms: 60_000 });
+  await daemon.post('queues/fax/release', { receipts: [jobs[0].receipt], reason: MARKUP, delay_ms: 3_600_000 });
+  await browser.inPage('queues/fax', async (page) => {
+    const find = async (id) => {
+      await page.getByLabel('Job id').fill(id);
+      await button(page, 'Find').click();
+    };
+    await find('a/1');
+    await page.getByRole('article').filter({ hasText: /retrying.*Attempts\s*1.*Next attempt.*to ann/s }).filter({ hasText: MARKUP }).waitFor();
+    assert.deepEqual(await findBarriers(page), []);
+    await find('other');
+    await page.getByText('There is no such job').waitFor();
+    await waitingBodies(page).filter({ hasText: 'to bob' }).locator('..').getByRole('link').click();
+    await page.getByRole('article').filter({ hasText: /waiting.*to bob/s }).waitFor();
   });
 });
 

@@ -114,6 +114,7 @@ QUEUE = below(
     Row("GET /queues/{made}", "DESCRIBE Topic made"),
     Row("POST /queues/{made}/cancel", "READ Topic made.later, WRITE Topic made.later", {"ids": ["a"]}),
     Row("GET /queues/{made}/dead-letters", "READ Topic made.dead, DESCRIBE Topic made"),
+    Row("GET /queues/{made}/jobs", "READ Topic made, DESCRIBE Group made"),
     Row("POST /queues/{made}/redrive", "READ Topic made.dead, WRITE Topic made", {"count": 1}),
     Row("POST /queues/{made}/discard", "READ Topic made.dead, WRITE Topic made", {"all": True}),
     Row("POST /queues/{made}/purge", "DELETE Topic made, DELETE Topic made.later", {}),

@@ -99,6 +99,8 @@ static void count_loaded_share(struct share_wait *wait)
         backlog->stored_start = max_i64(share->stored_start, 0);
         count_in_flight(backlog, &share->flight);
     }
+    if (backlog->has_state && backlog->inspect != NULL)
+        backlog->inspect(backlog, share);
     if (backlog->has_state && backlog->overdue_end > 0) {
         share->overdue_end = backlog->overdue_end;
         share_partition_touch(share);

@@ -14,6 +14,8 @@ struct share_backlog {
     struct partition *source;
     int64_t overdue_end; /* if above 0, the waiting records below it are given up afterwards */
     bool purges;         /* the waiting records are finished without a delivery, and that is stored */
+    /* Unless it is NULL, the first step calls this on the share thread, if the group has a state. */
+    void (*inspect)(struct share_backlog *backlog, struct share_partition *share);
 
     /* out; the figures are valid after share_backlog_add_log, unless there is an error */
     enum kafka_error error;

@@ -1,7 +1,6 @@
 /* Asks each partition's leader for the offsets, and then reads those records as a consumer would. */
 #include "broker/services/lookup/api_find.h"
 
-#include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/options/options.h"
 #include "broker/core/request/env.h"
 #include "broker/services/admin/rest/api_topics.h"
@@ -12,6 +11,7 @@
 #include "broker/services/http/context.h"
 #include "broker/services/http/local_client.h"
 #include "broker/services/http/other_brokers.h"
+#include "broker/services/lookup/indexed_fields.h"
 #include "common/json/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -54,6 +54,7 @@ static bool read_find_field(struct find *find)
     struct str header = http_query_find(&call->query, "header");
     struct str value = http_query_find(&call->query, "value");
     const struct metadata_image *image;
+    char fields[INDEXED_FIELDS_BYTES];
 
     if (str_is_null(key) == str_is_null(header) || str_is_null(header) != str_is_null(value)) {
         http_problem(call, 400, NULL, "key", "expected either key=KEY, or header=NAME and value=VALUE");
@@ -65,7 +66,7 @@ static bool read_find_field(struct find *find)
     image = api_image(call);
     if (image == NULL)
         return false;
-    if (str_list_has(extra_config_text(image, EXTRA_TOPIC_INDEX, call->values[0]), find->field))
+    if (str_list_has(indexed_fields_of(image, call->values[0], fields), find->field))
         return true;
     http_problem(call, 409, "INVALID_CONFIG", str_is_null(key) ? "header" : "key",
                  "the topic has no index for this; add %.*s to its setting penstock.index",

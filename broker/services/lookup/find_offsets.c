@@ -5,11 +5,11 @@
 #include "broker/services/lookup/find_offsets.h"
 
 #include "broker/core/log/lookup/lookup.h"
-#include "broker/core/metadata/configs/extra_configs.h"
 #include "broker/core/partition/chunk_wait.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/error_map.h"
 #include "broker/core/request/lookup.h"
+#include "broker/services/lookup/indexed_fields.h"
 #include "broker/services/lookup/remote_lookup.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
@@ -125,6 +125,7 @@ void find_offsets_respond(struct call *call)
                                              ? FOUND_MAX
                                              : request->find_limit};
     struct found_offsets *found = arena_alloc_zero(call->arena, sizeof *found);
+    char fields[INDEXED_FIELDS_BYTES];
     bool fits;
 
     CALL_RESPONSE(list_offsets_response, response);
@@ -133,7 +134,7 @@ void find_offsets_respond(struct call *call)
     call->state = found;
     fits = image != NULL && found != NULL && lookup.found != NULL && response.topics != NULL;
     for (int32_t i = 0; fits && i < request->topics_count; i++) {
-        lookup.fields = extra_config_text(image, EXTRA_TOPIC_INDEX, request->topics[i].name);
+        lookup.fields = indexed_fields_of(image, request->topics[i].name, fields);
         fits = find_in_topic(call, &request->topics[i], &lookup, &response.topics[response.topics_count++]);
     }
     if (!fits) {

@@ -5,11 +5,13 @@
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/quota/work_accounts.h"
+#include "broker/services/lookup/indexed_fields.h"
 
 #include <stdlib.h>
 
-#define TURN_US           100000    /* after this time a topic's turn takes no further partition */
-#define INDEXER_CLIENT_ID "indexer" /* for quotas */
+#define TURN_US            100000    /* after this time a topic's turn takes no further partition */
+#define INDEXER_CLIENT_ID  "indexer" /* for quotas */
+#define SCANNED_JOBS_BYTES (1 << 20) /* a queue's smaller partitions are scanned, and need no files */
 
 struct indexed_topic {
     struct uuid id;
@@ -18,28 +20,35 @@ struct indexed_topic {
 
 static bool is_index_setting(enum extra_config which)
 {
-    return which == EXTRA_TOPIC_INDEX;
+    return which == EXTRA_TOPIC_INDEX || which == EXTRA_TOPIC_QUEUE;
 }
 
 static bool next_indexed_topic(const struct metadata_image *image, unsigned *cursor, struct uuid *ret)
 {
     struct extra_entry entry;
 
-    if (!extra_config_next_if(image, is_index_setting, cursor, &entry))
-        return false;
-    *ret = entry.topic_id;
-    return true;
+    while (extra_config_next_if(image, is_index_setting, cursor, &entry)) {
+        struct str topic = entry.which == EXTRA_TOPIC_QUEUE ? extra_entry_owner(image, &entry) : str_null();
+
+        *ret = entry.topic_id;
+        if (str_is_null(topic) || str_is_null(extra_config_stored(image, EXTRA_TOPIC_INDEX, topic)))
+            return true; /* otherwise its other setting names it */
+    }
+    return false;
 }
 
 /* Returns whether the partition has more to do. */
 static bool index_partition(struct key_indexer *indexer, const struct uuid *id, int32_t index,
-                            struct str fields)
+                            struct str fields, bool is_chosen)
 {
     struct partition *partition;
+    struct log_summary log;
     bool has_more;
 
     if (partition_table_find_by_id(indexer->api->partition_table, id, index, &partition) != PST_OK)
         return false;
+    if (!is_chosen && partition_summarize_log(partition, &log) && log.size_bytes < SCANNED_JOBS_BYTES)
+        fields = STR_LITERAL("");
     has_more = partition_index_step(partition, fields);
     partition_unref(partition);
     return has_more;
@@ -56,15 +65,19 @@ static bool index_topic(struct key_indexer *indexer, const struct metadata_image
     bool has_more = false;
     unsigned count;
     unsigned done = 0;
+    char room[INDEXED_FIELDS_BYTES];
     struct str fields;
+    bool is_chosen;
 
     if (topic == NULL || (indexed->account != NULL && indexed->account->paused_until_us > now_us))
         return false;
-    fields = extra_config_text(image, EXTRA_TOPIC_INDEX, metadata_topic_name(topic));
+    fields = indexed_fields_of(image, metadata_topic_name(topic), room);
+    is_chosen = extra_config_text(image, EXTRA_TOPIC_INDEX, metadata_topic_name(topic)).length > 0;
     count = (unsigned)topic->partition_count;
     /* A turn without a backlog goes on, or the passes over a topic with many partitions would never end. */
     for (; done < count && !(has_more && now_us - began_us >= TURN_US) && !indexer->stopping; done++) {
-        has_more |= index_partition(indexer, &topic->id, (int32_t)((indexer->pass + done) % count), fields);
+        has_more |= index_partition(indexer, &topic->id, (int32_t)((indexer->pass + done) % count), fields,
+                                    is_chosen);
         now_us = clock_monotonic_us(indexer->api->clock);
     }
     if (indexed->account != NULL)
@@ -77,12 +90,12 @@ static void remove_unwanted_index(struct key_indexer *indexer, const struct meta
                                   const struct uuid *id)
 {
     const struct metadata_topic *topic = metadata_topic_find_by_id(image, id);
+    char room[INDEXED_FIELDS_BYTES];
 
-    if (topic == NULL ||
-        !str_is_null(extra_config_stored(image, EXTRA_TOPIC_INDEX, metadata_topic_name(topic))))
+    if (topic == NULL || indexed_fields_of(image, metadata_topic_name(topic), room).length > 0)
         return;
     for (int32_t i = 0; i < topic->partition_count && !indexer->stopping; i++)
-        index_partition(indexer, id, i, STR_LITERAL(""));
+        index_partition(indexer, id, i, STR_LITERAL(""), true);
 }
 
 /* Returns a reference, or NULL if the setting names no user or memory runs out. */

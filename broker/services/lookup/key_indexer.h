@@ -1,4 +1,4 @@
-/* Keeps the key indexes of the topics with penstock.index up to date, on all their local replicas.
+/* Keeps the key indexes of queues and of topics with penstock.index up to date, on all their local replicas.
  *
  * The thread "indexer" starts when the first topic gets that setting. The topics take turns, and the time
  * counts against the quota of the user who has set the index, if the setting names one. */

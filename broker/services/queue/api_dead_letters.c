@@ -95,6 +95,11 @@ static bool goes_on_testing(struct time_check *check)
            wait_while_connected(&CONTAINER_OF(check, struct http_redrive, check)->sender.base, 0);
 }
 
+struct http_sender http_record_sender_of(struct http_call *call)
+{
+    return (struct http_sender){{.send = send_for_http_user, .wait = wait_while_connected}, call, ATTEMPT_MS};
+}
+
 static void put_record_preview(const struct redrive_item *item, struct buf *to)
 {
     struct record record = *item->record;
@@ -240,8 +245,7 @@ static bool run_http_redrive(struct http_redrive *redrive)
     struct http_slot slot;
     bool is_ok;
 
-    redrive->sender =
-        (struct http_sender){{.send = send_for_http_user, .wait = wait_while_connected}, call, ATTEMPT_MS};
+    redrive->sender = http_record_sender_of(call);
     redrive->options.dead_letter_topic = call->values[0];
     redrive->options.duration_ms = DURATION_MS;
     if (!check_redrive_request(call, &redrive->options) || !open_letter_filter(redrive, &display))

@@ -9,6 +9,7 @@
 #include "broker/services/queue/api_receive.h"
 #include "broker/services/queue/api_scheduled.h"
 #include "broker/services/queue/api_send.h"
+#include "broker/services/queue/api_show_jobs.h"
 #include "broker/services/queue/http_queues.h"
 
 static const struct http_route routes[] = {
@@ -21,6 +22,8 @@ static const struct http_route routes[] = {
      HTTP_NO_RECORDS},
     {HTTP_POST, "/api/v1/queues/{}/cancel", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_cancel_jobs, "",
      HTTP_WRITES_RECORDS},
+    {HTTP_GET, "/api/v1/queues/{}/jobs", HTTP_ON_SEARCHER, HTTP_FOR_USERS, handle_get_jobs,
+     "id, offset, limit, after", HTTP_READS_RECORDS},
     {HTTP_GET, "/api/v1/queues/{}/dead-letters", HTTP_ON_SEARCHER, HTTP_FOR_USERS,
      handle_get_queue_dead_letters, "limit, after, where, reason", HTTP_READS_RECORDS},
     {HTTP_POST, "/api/v1/queues/{}/redrive", HTTP_ON_SEARCHER, HTTP_FOR_USERS, handle_redrive_queue, "",

@@ -24,6 +24,8 @@ static const char usage[] =
     "       penstock queues delete QUEUE\n"
     "       penstock queues send QUEUE [BODY]...\n"
     "       penstock queues receive QUEUE\n"
+    "       penstock queues show QUEUE [ID]\n"
+    "       penstock queues peek QUEUE\n"
     "       penstock queues cancel QUEUE ID...\n"
     "       penstock queues pause QUEUE\n"
     "       penstock queues resume QUEUE\n"
@@ -36,6 +38,10 @@ static const char usage[] =
     "dead letter, which redrive sends back.  create is safe to repeat.  Without a BODY, send takes each\n"
     "line of standard input as a job.  cancel removes jobs that are still delayed.\n"
     "\n"
+    "show finds a job by its ID, and prints its state and the reason why it has failed.  If several jobs\n"
+    "had the ID, the newest comes first.  Without a job, show is describe.  peek lists the jobs that wait\n"
+    "for a worker or a retry.  Neither takes a job.\n"
+    "\n"
     "A paused queue takes jobs, but gives its workers none.  purge permanently removes all jobs that are\n"
     "not running.  dead-letters shows the POSITION of each dead letter, such as 0:17.\n";
 
@@ -44,6 +50,8 @@ static const char examples[] =
     "  penstock queues send mail 'welcome ann'\n"
     "  penstock queues send mail 'bill ann' --idempotency-key order-17\n"
     "  penstock queues send mail 'remind ann' --id remind-ann --delay 1d\n"
+    "  penstock queues show mail remind-ann\n"
+    "  penstock queues peek mail\n"
     "  penstock queues cancel mail remind-ann\n"
     "  penstock queues receive mail -c 1\n"
     "  penstock queues receive mail -e -j 4 -D '\\n' --exec 'cat >> sent.txt'\n"
@@ -100,7 +108,9 @@ static const struct cli_flag flags[] = {
     {0, "unsubscribe", NULL, CLI_SWITCH(struct queues_command, unsubscribes), "set",
      "take no more records from that topic; the queue keeps its jobs"},
     {0, "id", "ID", CLI_TEXT(struct queues_command, id), "send",
-     "names the job, which replaces a delayed job of that name"},
+     "names the job for show and cancel; it replaces a delayed job of that name"},
+    {0, "offset", "PARTITION:OFFSET", CLI_TEXT(struct queues_command, offset), "show",
+     "names a job without an id, by what peek shows or its Kafka producer got"},
     {0, "idempotency-key", "TEXT", CLI_TEXT(struct queues_command, idempotency_key), "send",
      "makes the command safe to repeat for five minutes: with the same TEXT and input, it stores only the "
      "missing jobs"},
@@ -127,10 +137,11 @@ static const struct cli_flag flags[] = {
      "print the key and S before the body"},
     {'D', "delimiter", "S", CLI_TEXT(struct queues_command, printer.delimiter), "receive",
      "print S after each job (default: newline); --exec has no default"},
-    {'s', "decode", "FORMAT", CLI_EACH(take_job_deserializer), "receive,dead-letters,redrive,discard",
+    {'s', "decode", "FORMAT", CLI_EACH(take_job_deserializer),
+     "receive,show,peek,dead-letters,redrive,discard",
      "decode keys and bodies as consume -s does, such as value=avro"},
     {0, "registry", "URL", CLI_TEXT(struct queues_command, deserializers.registry),
-     "receive,dead-letters,redrive,discard",
+     "receive,show,peek,dead-letters,redrive,discard",
      "the schema registry (default: the setting schema.registry.url)"},
     {0, "timeout", "DURATION", CLI_DURATION(struct queues_command, timeout_ms, 1, INT64_MAX / 2000),
      "receive", "stop after this time; the exit status is 1 if -e or -c was not reached by then"},
@@ -138,11 +149,11 @@ static const struct cli_flag flags[] = {
      "exit when no job is left, except those that were sent with a delay and are not due; this waits through "
      "back-offs, for the jobs of other workers, and while a paused queue has jobs"},
     {'c', "count", "N", CLI_NUMBER(struct queues_command, count, 1, INT64_MAX),
-     "receive,dead-letters,redrive", "stop after N jobs"},
+     "receive,peek,dead-letters,redrive", "stop after N jobs (default: 20 for peek)"},
     {0, "reason", "TEXT", CLI_TEXT(struct queues_command, reason), "dead-letters,redrive,discard",
      "only the dead letters whose failure contains this text"},
-    {0, "after", "POSITION", CLI_TEXT(struct queues_command, after), "dead-letters",
-     "begin after this dead letter"},
+    {0, "after", "POSITION", CLI_TEXT(struct queues_command, after), "peek,dead-letters",
+     "begin after this job or dead letter"},
     {0, "all", NULL, CLI_SWITCH(struct queues_command, takes_all), "discard", "discard all dead letters"},
     {0, "rate", "N", CLI_NUMBER(struct queues_command, rate, 1, REDRIVE_RATE_MAX), "redrive",
      "send at most N jobs per second"},
@@ -456,6 +467,14 @@ static int queues_describe(void *arg)
                             : queue_source_check(&command->cli, &command->client, &found.rules);
 }
 
+static int queues_show(void *arg)
+{
+    struct queues_command *command = arg;
+
+    return command->cli.argc == 2 && command->offset == NULL ? queues_describe(command)
+                                                             : queues_show_job(command);
+}
+
 static int queues_list(void *arg)
 {
     struct queues_command *command = arg;
@@ -497,6 +516,8 @@ static const struct cli_verb verbs[] = {{"create", "QUEUE", queues_create},
                                         {"delete", "QUEUE", queues_delete},
                                         {"send", "QUEUE [BODY]...", queues_send},
                                         {"receive", "QUEUE", queues_receive},
+                                        {"show", "QUEUE [ID]", queues_show},
+                                        {"peek", "QUEUE", queues_peek},
                                         {"cancel", "QUEUE ID...", queues_cancel},
                                         {"dead-letters", "QUEUE", queues_dead_letters},
                                         {"redrive", "QUEUE [POSITION]...", queues_redrive},

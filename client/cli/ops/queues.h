@@ -13,6 +13,7 @@ struct queues_command {
     const char *rules[QUEUE_RULE_COUNT]; /* as typed; NULL: not given */
     bool is_ordered, is_unordered;
     const char *id, *idempotency_key, *key, *ack, *exec, *doubt, *after;
+    const char *offset;
     int64_t delay_ms, count, rate, jobs, timeout_ms;
     bool exits_at_end, skips_missing, takes_all;
     const char *deliver_at, *source, *where, *reason;
@@ -32,6 +33,8 @@ int queues_open(struct queues_command *command);
 bool queues_take_header(void *arg, const char *pair);
 int queues_send(void *arg);
 int queues_receive(void *arg);
+int queues_peek(void *arg);
+int queues_show_job(struct queues_command *command);
 int queues_cancel(void *arg);
 int queues_dead_letters(void *arg);
 int queues_redrive(void *arg);

@@ -11,6 +11,7 @@ from tests.harness.teams import grant, log_in
 
 COUNTS = [24, 3, 2, 2]
 UNKNOWN = [None] * 4
+SHOWN = {"dead": 1, "finished": None, "running": 1, "retrying": 1, "waiting": 0, "delayed": 0}
 
 
 def expect_everywhere() -> None:
@@ -33,6 +34,23 @@ def all_nodes_agree() -> None:
     expect_everywhere()
 
 
+def expect_jobs_everywhere() -> bool:
+    for node in running:
+        found = [[(job["state"], job["attempts"]) for job in node.get("/queues/shown/jobs?id=" + name)["jobs"]] for name in SHOWN]
+        assert found == [[(name, attempts)] for name, attempts in SHOWN.items()], found
+        assert sorted(job["id"] for job in node.get("/queues/shown/jobs")["jobs"]) == ["retrying", "waiting"]
+    return True
+
+
+def every_node_shows_every_job() -> None:
+    queue = create_queue(nodes[1], "shown", partitions=3, replicas=3, lock_ms=600000)
+    for name, action, more in ("dead", "reject", {}), ("finished", "accept", {}), ("running", "extend", {}), ("retrying", "release", {"delay_ms": 600000}):
+        queue.put({"body": "v", "id": name})
+        queue.settle(action, queue.take(1), **more)
+    queue.put({"body": "v", "id": "waiting"}, {"body": "v", "id": "delayed", "delay_ms": 3600000})
+    eventually(expect_jobs_everywhere, 60)
+
+
 def a_missing_permission_hides_only_its_queue() -> None:
     def alice_sees_only_mail() -> bool:
         for node in running:
@@ -49,6 +67,7 @@ def a_missing_permission_hides_only_its_queue() -> None:
 def new_leaders_need_no_worker_and_a_lost_partition_is_unknown() -> None:
     running.pop().stop()
     expect_everywhere()
+    eventually(expect_jobs_everywhere, 60)
     await_counts(nodes[1], "single", UNKNOWN)
 
 
@@ -59,4 +78,5 @@ if __name__ == "__main__":
     for member in running:
         member.settings += SETTINGS
     with cluster:
-        run(all_nodes_agree, a_missing_permission_hides_only_its_queue, new_leaders_need_no_worker_and_a_lost_partition_is_unknown)
+        run(all_nodes_agree, a_missing_permission_hides_only_its_queue, every_node_shows_every_job,
+            new_leaders_need_no_worker_and_a_lost_partition_is_unknown)

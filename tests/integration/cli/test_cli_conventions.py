@@ -89,10 +89,10 @@ def one_thing_has_one_spelling() -> None:
             assert not short or letters.setdefault(long, short) == short, (command, long)
     aliases = {"create": "add", "describe": "show", "delete": "remove"}
     flags = {"--replication-factor": "--replicas", "--node-id": "--node"}
-    other_meanings = {"cluster remove", "partitions --replicas", "configs --node"}
+    other_meanings = {"cluster remove", "queues show", "partitions --replicas", "configs --node"}
     for action in ACTIONS:
         assert action.verb not in aliases.values() or action.name in other_meanings, action
-        if action.verb in aliases:
+        if action.verb in aliases and action.name != "queues describe":  # `queues show` describes only without a job
             assert help_of(action.command + " " + aliases[action.verb]) == help_of(action.name)
         for name, alias in flags.items():
             if action.command + " " + alias not in other_meanings:

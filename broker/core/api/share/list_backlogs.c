@@ -1,11 +1,14 @@
 /* ListOffsets with WantsBacklog: what is left to do for the share group that has its topic's name. The user
- * needs Describe on both. */
+ * needs Describe on both, and for WantsUnfinished also Read on the topic, because a reason may quote a job.
+ */
 #include "broker/core/request/call.h"
 #include "broker/core/request/handlers.h"
 #include "broker/core/request/lookup.h"
 #include "broker/core/share/backlog.h"
 
 #include "msg/list_offsets.h"
+
+#define UNFINISHED_RANGES_MAX 100
 
 /* Owner: the call. */
 struct backlog_listing {
@@ -15,6 +18,46 @@ struct backlog_listing {
     struct list_offsets_response_partition_response **results; /* one for each item */
     size_t finished;
 };
+
+/* Runs on the share thread, while the call waits for its only partition. */
+static void list_unfinished_ranges(struct share_backlog *backlog, struct share_partition *share)
+{
+    const struct backlog_listing *listing = CONTAINER_OF(backlog->call, struct backlog_listing, backlogs);
+    const struct list_offsets_request *request = listing->call->request;
+    struct list_offsets_response_partition_response *ret = listing->results[0];
+    int64_t now_ms = shares_time_ms(shares_of(share)), wall_ms = clock_wall_ms(listing->call->env->clock);
+    int64_t from = request->topics->partitions->find_from;
+    const struct span *span;
+
+    while (ret->unfinished_count < UNFINISHED_RANGES_MAX &&
+           (span = in_flight_next(&share->flight, from, SPAN_AVAILABLE | SPAN_ACQUIRED | SPAN_ARCHIVING)) !=
+               NULL) {
+        const char *reason = arena_str_dup(listing->call->arena, span_reason(span));
+
+        ret->unfinished[ret->unfinished_count++] = (struct list_offsets_response_unfinished_range){
+            .first_offset = span->first,
+            .last_offset = span->last,
+            .delivery_count = span->delivery_count,
+            .is_acquired = span->state == RECORD_ACQUIRED,
+            .is_given_up = span->state == RECORD_ARCHIVING,
+            .is_behind_key = span->is_behind_key,
+            .due_ms = span->due_ms == 0 || span->awaits_turn ? -1 : wall_ms + span->due_ms - now_ms,
+            .reason = reason == NULL ? STR_LITERAL("") : str_of_bytes(reason, span->reason_length)};
+        from = span->last + 1;
+    }
+}
+
+static enum kafka_error prepare_unfinished_ranges(struct call *call, struct str topic,
+                                                  struct list_offsets_response_partition_response *ret)
+{
+    const struct list_offsets_request *request = call->request;
+
+    if (request->topics_count != 1 || request->topics->partitions_count != 1)
+        return KAFKA_INVALID_REQUEST;
+    ret->unfinished = arena_array(call->arena, UNFINISHED_RANGES_MAX, sizeof *ret->unfinished);
+    return ret->unfinished == NULL ? KAFKA_UNKNOWN_SERVER_ERROR
+                                   : call_authorize(call, ACL_READ, ACL_TOPIC, topic);
+}
 
 static void finish_listed_backlog(struct call *call, struct share_backlog *backlog,
                                   struct list_offsets_response_partition_response *ret)
@@ -31,6 +74,8 @@ static void finish_listed_backlog(struct call *call, struct share_backlog *backl
     if (backlog->error != KAFKA_NONE)
         return;
     ret->ready = backlog->ready;
+    if (backlog->inspect != NULL)
+        ret->unseen_offset = backlog->unseen;
     ret->running = backlog->acquired;
     ret->retrying = backlog->delayed;
     ret->given_up = backlog->archiving;
@@ -66,6 +111,7 @@ static void continue_backlog_listing(struct backlog_call *backlogs)
 static enum kafka_error add_listed_backlog(struct backlog_listing *listing, struct str name,
                                            struct list_offsets_response_partition_response *result)
 {
+    const struct list_offsets_request *request = listing->call->request;
     struct partition *source;
     enum kafka_error error =
         call_partition(listing->call, ACL_DESCRIBE, name, result->partition_index, &source);
@@ -73,13 +119,17 @@ static enum kafka_error add_listed_backlog(struct backlog_listing *listing, stru
     if (error != KAFKA_NONE)
         return error;
     error = partition_check_leader(source, -1);
+    if (error == KAFKA_NONE && request->wants_unfinished)
+        error = prepare_unfinished_ranges(listing->call, name, result);
     if (error != KAFKA_NONE) {
         partition_unref(source);
         return error;
     }
     listing->results[listing->backlogs.count] = result;
     listing->backlogs.items[listing->backlogs.count++] =
-        (struct share_backlog){.group = name, .source = source};
+        (struct share_backlog){.group = name,
+                               .source = source,
+                               .inspect = request->wants_unfinished ? list_unfinished_ranges : NULL};
     return KAFKA_NONE;
 }
 

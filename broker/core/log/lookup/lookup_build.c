@@ -9,7 +9,7 @@
 #define STEP_INFLATED_BYTES (128u << 20) /* after decompression; the last batch may go beyond it */
 #define INDEX_RETRY_US      INT64_C(10000000)
 #define PASS_PAUSE_US       INT64_C(500000)
-#define HEADERS_MAX         32u
+#define HEADERS_MAX         34u /* those of a setting, and two that a service adds */
 
 struct indexed_fields {
     bool has_key;

@@ -756,10 +756,16 @@ static bool holds_whole_batch(struct in_flight *flight, uint64_t owner, const st
     return true;
 }
 
-static bool has_room_for_reason(const struct in_flight *flight)
+/* Records that are retried leave half of the room to dead letters. Their span may be split, with a copy of
+ * the reason for each record. */
+static bool has_room_for_reason(const struct in_flight *flight, const struct span *span, struct str reason)
 {
-    return flight->reason_bytes < ALL_REASONS_BYTES_MAX &&
-           (flight->entries_max == 0 || flight->reason_bytes < flight->entries_max * REASON_BYTES_PER_ENTRY);
+    int64_t bytes = flight->reason_bytes;
+
+    if (span->state == RECORD_AVAILABLE)
+        bytes = 2 * (bytes + span_size(span) * (int64_t)min_size(reason.length, REASON_BYTES_MAX));
+    return bytes < ALL_REASONS_BYTES_MAX &&
+           (flight->entries_max == 0 || bytes < flight->entries_max * REASON_BYTES_PER_ENTRY);
 }
 
 static void acknowledge_held_span(struct in_flight *flight, struct span *span, int8_t type,
@@ -780,7 +786,8 @@ static void acknowledge_held_span(struct in_flight *flight, struct span *span, i
     } else {
         acknowledge_span(flight, span, (enum ack_type)type, now_ms);
     }
-    if (span->state == RECORD_ARCHIVING && has_room_for_reason(flight))
+    if ((type == ACK_RELEASE || type == ACK_REJECT) && !is_span_finished(span) &&
+        has_room_for_reason(flight, span, options->reason))
         set_span_reason(flight, span, options->reason);
 }
 

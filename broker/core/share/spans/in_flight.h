@@ -163,7 +163,7 @@ MUST_CHECK enum kafka_error in_flight_acknowledge(struct in_flight *flight, uint
 struct ack_options {
     int32_t delay_ms;  /* of a release, or GROUP_BACKOFF, which is none for ACK_UNDO */
     int32_t lock_ms;   /* of a renewal; 0: the group's */
-    struct str reason; /* for the dead letter, if this gives up the records; or null */
+    struct str reason; /* why the delivery has failed; or null */
 };
 
 /* Applies one type to a range, if `owner` (not 0) holds all of it. Otherwise returns false and changes

@@ -25,7 +25,7 @@ struct span {
     int64_t last;
     int64_t due_ms; /* when the lock of an acquired span ends, or the back-off of an available one; else 0 */
     uint64_t owner; /* the session or the receipt that has acquired it; else 0 */
-    char *reason;   /* malloc'ed: why a worker has given up an archiving span; or NULL */
+    char *reason;   /* malloc'ed: why its last delivery has failed, as the worker said; or NULL */
     uint32_t origin_size; /* how many records were delivered together with these */
     int16_t delivery_count;
     uint16_t reason_length;

@@ -1,11 +1,9 @@
-// The jobs of a queue that wait for a worker, and the notice that it has none.
-import { html, useEffect, useState } from './preact.js';
-import { api, get, groupPath, query, readLines, useDaemon, usePolled, withBroker } from './api.js';
-import { Refused } from './parts.js';
-import { RecordTable } from './record_table.js';
-import { useZone } from './record_time.js';
-import { ANY } from './record_view.js';
-import { shellWord } from './text.js';
+// The waiting jobs of a queue, the search for one job, and the notice that the queue has no worker.
+import { html, useEffect } from './preact.js';
+import { api, groupPath, query, useDaemon, usePolled, withBroker } from './api.js';
+import { Badge, Field, Loaded, Table, link, refine, useForm } from './parts.js';
+import { ANY, PartPreview, RecordParts } from './record_view.js';
+import { NONE, count, shellWord, time } from './text.js';
 
 const JOBS_MAX = 10;
 
@@ -18,49 +16,76 @@ export function NoWorker({ name, running }) {
     <code>${command}</code></span></p>`;
 }
 
-/** Reads the jobs that wait for a retry or for their key, and then those that no worker has seen.
- * @param {string} name
- * @param {Api['WaitingOffsets'][]} partitions
- * @param {AbortSignal} signal */
-async function readWaiting(name, partitions, signal) {
-  const path = api`topics/${name}/records`;
-  const places = partitions.flatMap((p) => p.offsets.map((offset) => `${p.partition}/${offset}`)).slice(0, JOBS_MAX);
-  const jobs = [];
-  for (const place of places) {
-    try {
-      jobs.push(await get(`${path}/${place}${query(ANY)}`, signal));
-    } catch (problem) {
-      if (/** @type {{status?: number}} */ (problem).status !== 404) throw problem; // the offset may belong to a transaction's marker
-    }
-  }
-  if (jobs.length < JOBS_MAX && partitions.length > 0) {
-    const from = `at:${partitions.map((p) => `${p.partition}=${p.undelivered_from}`).join()}`;
-    await readLines(path + query({ from, limit: JOBS_MAX - jobs.length }), signal, (/** @type {{record?: object}} */ { record }) => record && jobs.push(record));
-  }
-  return jobs;
+/** @param {Api['ShownJob']} job */
+const placeOf = (job) => `${job.partition}:${job.offset}`;
+/** @param {Api['ShownJob']} job */
+const recordPath = (job) => api`topics/${job.topic}/records/${job.partition}/${job.offset}`;
+/** The job's record comes decoded through the registry.
+ * @param {Api['ShownJob']} job */
+const useRecord = (job) => usePolled(recordPath(job) + query(ANY), false);
+
+/** @param {{job: Api['ShownJob']}} props */
+function BodyPreview({ job }) {
+  const { data } = useRecord(job);
+  return data ? html`<${PartPreview} part=${data.value} />` : job.body?.slice(0, 200);
 }
 
 /** @param {{name: string, ready: number | null}} props */
 export function WaitingJobs({ name, ready }) {
-  const { alone, node_id } = useDaemon();
-  const delivery = usePolled(groupPath(name, '/delivery'));
-  /** @type {Api['WaitingOffsets'][] | undefined} */
-  const waiting = delivery.data?.waiting;
-  const partitions = waiting?.filter((p) => p.undelivered_from != null);
-  const [{ jobs, problem }, setFound] = useState({});
-  const [opened, setOpened] = useState({});
-  const [zone] = useZone();
-  useEffect(() => void delivery.load(), [ready]);
-  useEffect(() => {
-    const control = new AbortController();
-    if (partitions) readWaiting(name, partitions, control.signal).then((found) => setFound({ jobs: found }), (error) => control.signal.aborted || setFound({ problem: error }));
-    return () => control.abort();
-  }, [name, ready, JSON.stringify(partitions)]);
+  const polled = usePolled(api`queues/${name}/jobs` + query({ limit: JOBS_MAX }));
+  useEffect(() => void polled.load(), [ready]);
+  /** @type {{title: string, cell: (job: Api['ShownJob']) => unknown, [option: string]: unknown}[]} */
+  const columns = [
+    { title: 'Offset', cell: (job) => html`<a href=${link(['queues', name], { offset: placeOf(job) })}>${placeOf(job)}</a>` },
+    { title: 'Id', wide: true, less: 2, cell: (job) => job.id ?? NONE },
+    { title: 'State', cell: (job) => job.state },
+    { title: 'Attempts', number: true, less: 1, cell: (job) => count(job.attempts) },
+    { title: 'Next attempt', less: 2, cell: (job) => (job.next_ms == null ? NONE : time(job.next_ms)) },
+    { title: 'Body', wide: true, most: true, cell: (job) => html`<${BodyPreview} job=${job} />` },
+  ];
   return html`<h2>Waiting jobs</h2>
-    <${Refused} problem=${delivery.problem ?? problem} />
-    ${jobs?.length === 0 && html`<p class="dim">There is no job to show.</p>`}
-    ${jobs?.length > 0 && html`<${RecordTable} topic=${name} rows=${jobs} opened=${opened} setOpened=${setOpened} values=${{}} zone=${zone} />`}
-    ${jobs?.length === JOBS_MAX && html`<p class="dim">The list shows at most ${JOBS_MAX} jobs.</p>`}
-    ${partitions?.length !== waiting?.length && html`<p class="note">The list lacks some partitions, because the broker cannot read their state now.</p>`}
-    ${alone === false && html`<p class="intro">The list covers only the partitions that broker ${node_id} leads.</p>`}`;
+    <${Loaded} from=${polled}>${(/** @type {Api['ShownJobs']} */ { jobs, more }) => html`
+      ${jobs.length === 0 ? html`<p class="dim">There is no job to show.</p>` : html`<${Table} caption="Waiting jobs" columns=${columns} rows=${jobs} id=${placeOf} />`}
+      ${more && html`<p class="dim">The list shows at most ${JOBS_MAX} jobs.</p>`}`}<//>`;
+}
+
+/** @param {{job: Api['ShownJob'], name: string}} props */
+function FoundJob({ job, name }) {
+  const record = useRecord(job);
+  const [arrival, place] = { [name]: ['Queued', 'Offset'], [`${name}.dead`]: ['Given up', 'Position'] }[job.topic] ?? ['Sent'];
+  const facts = [
+    ['State', html`<${Badge} kind=${job.state === 'dead' ? 'warn' : ''}>${job.state.replaceAll('_', ' ')}<//>`],
+    ['Attempts', job.attempts ?? 'unknown'],
+    ['Reason', job.worker_reason],
+    ['Failure', job.reason],
+    [arrival, job.time_ms && time(job.time_ms)],
+    [job.state === 'running' ? 'Lock ends' : 'Next attempt', job.next_ms && time(job.next_ms)],
+    [place, place && placeOf(job)],
+  ];
+  return html`<article>
+    <dl class="facts">${facts.map(([title, value]) => value != null && html`<div><dt>${title}</dt><dd>${value}</dd></div>`)}</dl>
+    ${job.note && html`<p class="dim">${job.note}</p>`}
+    <${Loaded} from=${record}>${(/** @type {Api['Record']} */ found) => html`<${RecordParts} record=${found} path=${recordPath(job)} inList />`}<//>
+  </article>`;
+}
+
+/** @param {{name: string, values: {id?: string, offset?: string}}} props */
+export function FindJob({ name, values: { id, offset } }) {
+  const [form, bind] = useForm({ id: id ?? '' }, id);
+  const polled = usePolled(id || offset ? api`queues/${name}/jobs` + query({ id, offset }) : null, false);
+  /** @param {Event} event */
+  const submit = (event) => {
+    event.preventDefault();
+    if (form.id === id) polled.load();
+    else refine({ id: form.id, offset: null });
+  };
+  return html`<h2>Find a job</h2>
+    <form class="search" onSubmit=${submit}><div class="tools">
+      <${Field} label="Job id"><input required ...${bind('id')} /><//>
+      <button>Find</button>
+    </div></form>
+    ${(id || offset) && html`<${Loaded} from=${polled}>${(/** @type {Api['ShownJobs']} */ { jobs, more }) => html`
+      ${jobs.length === 0 && html`<p class="note" role="status">There is no such job. It was never sent, or has been deleted, as finished jobs are after a while, and delayed ones by a purge.</p>`}
+      ${jobs.map((job) => html`<${FoundJob} key=${job.topic + placeOf(job)} job=${job} name=${name} />`)}
+      ${more && html`<p class="dim">Older jobs with this id are left out.</p>`}`}<//>`}`;
 }

@@ -4,7 +4,7 @@ import { api, send, useDaemon, usePolled, useTopicRights } from './api.js';
 import { Badge, Confirm, Heading, Listing, Loaded, Refused, Tile, go, link, listed, useAction, useDialog } from './parts.js';
 import { Unsent } from './dead_letters.js';
 import { Purge, SendJob } from './queue_actions.js';
-import { NoWorker, WaitingJobs } from './queue_jobs.js';
+import { FindJob, NoWorker, WaitingJobs } from './queue_jobs.js';
 import { QueueForm, Rules } from './queue_rules.js';
 import { count, span } from './text.js';
 
@@ -46,8 +46,8 @@ export function Queues({ values }) {
   `;
 }
 
-/** @param {Api['Queue'] & {mayRead: boolean}} props */
-function QueueBody({ name, complete, blocked, paused, subscription_problem, status, rules, mayRead }) {
+/** @param {Api['Queue'] & {mayRead: boolean, values: object}} props */
+function QueueBody({ name, complete, blocked, paused, subscription_problem, status, rules, mayRead, values }) {
   const mayDead = useTopicRights(`${name}.dead`);
   const { shows_records } = useDaemon();
   return html`
@@ -60,6 +60,7 @@ function QueueBody({ name, complete, blocked, paused, subscription_problem, stat
     ${complete && Object.values(status).includes(null) && html`<p class="note">A figure is unknown while a broker is starting or down, or if you may not describe all parts of the queue.</p>`}
     <p class="intro">See also the <a href=${link(['topics', `${name}.later`, 'waiting'])}>jobs that were sent with a delay</a>, the queue's <a href=${link(['groups', name])}>workers</a>, and${' '}
       <a href=${link(['topics', name])}>its topic</a>, which holds ready, running and finished jobs alike.</p>
+    ${complete && shows_records && mayRead && mayDead('READ') && html`<${FindJob} name=${name} values=${values} />`}
     ${complete && shows_records && mayRead && html`<${WaitingJobs} name=${name} ready=${status.ready} />`}
     <h2>Rules</h2>
     <${Rules} rules=${rules} />
@@ -68,8 +69,8 @@ function QueueBody({ name, complete, blocked, paused, subscription_problem, stat
   `;
 }
 
-/** @param {{names: string[]}} props */
-export function Queue({ names: [name] }) {
+/** @param {{names: string[], values: object}} props */
+export function Queue({ names: [name], values }) {
   const may = useTopicRights(name);
   const polled = usePolled(api`queues/${name}`);
   const [dialog, open, closing] = useDialog(polled);
@@ -89,7 +90,7 @@ export function Queue({ names: [name] }) {
   return html`
     <${Heading} path=${[['Queues', '#/queues']]} actions=${actions}>${name}<//>
     <${Refused} problem=${pause.problem} />
-    <${Loaded} from=${polled}>${(/** @type {Api['Queue']} */ queue) => html`<${QueueBody} ...${queue} mayRead=${may('READ')} />`}<//>
+    <${Loaded} from=${polled}>${(/** @type {Api['Queue']} */ queue) => html`<${QueueBody} ...${queue} mayRead=${may('READ')} values=${values} />`}<//>
     ${dialog === 'send' && html`<${SendJob} queue=${name} ...${closing} />`}
     ${dialog === 'purge' && html`<${Purge} queue=${name} ...${closing} />`}
     ${dialog === 'rules' && html`<${QueueForm} queue=${polled.data} ...${closing} />`}

@@ -1,6 +1,7 @@
 /* The length and the cost of a topic's turn. The test stands in for the metadata and for four partitions. */
 #define metadata_topic_find_by_id  fake_metadata_topic_find_by_id
 #define extra_config_text          fake_extra_config_text
+#define indexed_fields_of          fake_indexed_fields_of
 #define partition_table_find_by_id fake_partition_table_find_by_id
 #define partition_index_step       fake_partition_index_step
 #define partition_unref            fake_partition_unref
@@ -36,6 +37,13 @@ struct str extra_config_text(const struct metadata_image *image, enum extra_conf
 {
     (void)image, (void)which, (void)owner;
     return STR_LITERAL("key");
+}
+
+struct str indexed_fields_of(const struct metadata_image *image, struct str topic,
+                             char room[INDEXED_FIELDS_BYTES])
+{
+    (void)room;
+    return extra_config_text(image, EXTRA_TOPIC_INDEX, topic);
 }
 
 enum pst_status partition_table_find_by_id(struct partition_table *table, const struct uuid *topic_id,
