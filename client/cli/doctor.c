@@ -5,6 +5,8 @@
 #include "client/cli/core/print.h"
 
 #include "client/cli/core/port.h"
+#include "client/cli/core/registry_choice.h"
+#include "client/cli/core/registry_settings.h"
 #include "common/array_length.h"
 #include "common/auth/tls_texts.h"
 #include "common/str.h"
@@ -35,6 +37,7 @@ static const char usage[] =
     "  partitions    no partition is offline or damaged (shown only if one is)\n"
     "  node, store   the other problems and warnings of a broker, such as a certificate near its end\n"
     "  permission    the user can see a topic, or each TOPIC that is named\n"
+    "  registry      which schema registry the commands use, and whether it accepts the user\n"
     "\n"
     "It prints one line per step, or with -q only failures, and exits with 1 if a step failed.\n";
 
@@ -442,6 +445,36 @@ static void check_permissions(struct doctor *doctor)
     pst_result_free(topics);
 }
 
+/* ---- the schema registry ---- */
+
+/* Most clients use no schemas, so only a registry in the settings gets a warning. */
+static void check_schema_registry(struct doctor *doctor)
+{
+    struct registry_settings settings = *cli_registry_settings();
+    enum step_outcome failure = str_of(settings.urls).length > 0 ? STEP_WARNING : STEP_OK;
+    char text[STEP_TEXT_BYTES];
+    struct buf body, reason;
+    int status = 0;
+
+    buf_init(&body, STEP_TEXT_BYTES);
+    buf_init(&reason, STEP_TEXT_BYTES);
+    cli_choose_registry(&doctor->cli, &settings);
+    if (settings.urls == NULL)
+        buf_append_str(&reason, str_of(cli_registry_refusal()));
+    else if (registry_settings_check(&settings, true, &reason) == PST_OK)
+        status = schema_registry_send(&settings, "GET", "/schemas/types", str_null(), &body, &reason);
+    if (status != 0 && status != 200)
+        buf_printf(&reason, "the registry responds with status %d", status);
+    snprintf(text, sizeof text, "this client cannot use schemas: %.*s", STR_FORMAT(buf_view(&reason)));
+    if (status == 200) /* a URL may hold a password */
+        report_step(doctor, true, "registry", "%s accepts this user",
+                    strchr(settings.urls, '@') == NULL ? settings.urls : "schema.registry.url");
+    else if (reason.length > 0)
+        print_doctor_step(doctor, failure, "registry", text);
+    buf_free(&body);
+    buf_free(&reason);
+}
+
 /* ---- the command ---- */
 
 static int examine(struct doctor *doctor)
@@ -456,6 +489,8 @@ static int examine(struct doctor *doctor)
                 setting(doctor, "security.protocol"), doctor->cli.address_source);
     if (reach_any(doctor) && check_protocol(doctor) && greet(doctor) && check_all_advertised(doctor))
         check_permissions(doctor);
+    if (!doctor->failed)
+        check_schema_registry(doctor);
     return doctor->failed ? CLI_FAILED : CLI_OK;
 }
 

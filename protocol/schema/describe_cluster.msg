@@ -2,6 +2,7 @@ message DescribeClusterRequest request 60 0-2 flexible 0+ {
     IncludeClusterAuthorizedOperations bool 0+
     EndpointType int8 1+ default 1
     IncludeFencedBrokers bool 2+
+    WantsRegistry bool 0+ tag 1000 ignorable # asks for NodeId and RegistryUrls, which need no permission
 }
 
 message DescribeClusterResponse response 60 0-2 flexible 0+ {
@@ -19,4 +20,6 @@ message DescribeClusterResponse response 60 0-2 flexible 0+ {
         IsFenced bool 2+
     }
     ClusterAuthorizedOperations int32 0+ default -2147483648
+    NodeId int32 0+ tag 1000 default -1 ignorable # the broker that responds
+    RegistryUrls string 0+ tag 1001 ignorable # of its built-in schema registry, separated by commas
 }

@@ -77,7 +77,7 @@ LAST_CHECKS = r"""
 start_application new
 if penstock consume orders -o beginning -e -F /tmp/application/shop.properties; then exit 1; fi
 env -C /tmp/application python3 - <<'END'
-import base64, http.client, json, re
+import base64, http.client, json, re, ssl
 from confluent_kafka import Consumer
 
 missing = set(open("backed-up").read().split() + open("new").read().split())
@@ -92,10 +92,12 @@ consumer.close()
 
 login = "admin:" + json.load(open("/etc/penstock/tls/admin.json"))["sasl_plain_password"]
 for headers, status in ({}, 401), ({"Authorization": b"Basic " + base64.b64encode(login.encode())}, 200):
-    console = http.client.HTTPConnection("127.0.0.1", 9644)
+    console = http.client.HTTPSConnection("broker.example.com", 9644, context=ssl.create_default_context(cafile="ca.pem"))
     console.request("GET", "/api/v1/topics", headers=headers)
     assert console.getresponse().status == status
 END
+echo '"int"' | penstock schemas register sales-value - --type avro
+echo 7 | env -C /tmp/application penstock produce sales -s value=avro -F shop.properties
 as_cron() { env -i HOME="$HOME" PATH=/usr/bin:/bin sh -c "$(sed -n 's/.* root //p' /etc/cron.d/penstock)"; }
 mail=$(as_cron)
 [ -z "$mail" ]

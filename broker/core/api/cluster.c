@@ -1,17 +1,20 @@
 /* DescribeCluster, and the features that ApiVersions reports. */
 #include "broker/core/request/handlers.h"
 #include "broker/core/request/lookup.h"
+#include "broker/core/service/service.h"
 #include "protocol/error_codes.h"
 
 #include "broker/core/peers/in_cluster.h"
 #include "msg/api_versions.h"
 #include "msg/describe_cluster.h"
 
-#define ENDPOINT_BROKERS     1
-#define ENDPOINT_CONTROLLERS 2
+#define REGISTRY_URLS_BYTES_MAX 4096u
+
+#define ENDPOINT_BROKERS        1
+#define ENDPOINT_CONTROLLERS    2
 
 /* ApiVersions before version 4 cannot carry a feature whose minimum level is 0 (KAFKA-17011). */
-#define VERSION_OF_LEVEL_0   4
+#define VERSION_OF_LEVEL_0      4
 
 static const struct {
     const char *name;
@@ -73,6 +76,21 @@ void api_fill_features(struct call *call, struct api_versions_response *response
     response->finalized_features_epoch = metadata_seen_offset(call->env->metadata);
 }
 
+static struct str find_registry_urls(const struct call *call, struct str host)
+{
+    const char *kept;
+    struct buf urls;
+
+    buf_init(&urls, REGISTRY_URLS_BYTES_MAX);
+    FOR_EACH_SERVICE (row, service_rows(call->env)) {
+        if (row->service->registry_urls != NULL)
+            row->service->registry_urls(call->env, host, &urls);
+    }
+    kept = urls.status == PST_OK ? arena_str_dup(call->arena, buf_view(&urls)) : NULL;
+    buf_free(&urls);
+    return str_of(kept == NULL ? "" : kept);
+}
+
 void api_handle_describe_cluster(struct call *call)
 {
     const struct describe_cluster_request *request = call->request;
@@ -120,6 +138,10 @@ void api_handle_describe_cluster(struct call *call)
         to->host = endpoint->host;
         to->port = endpoint->port;
         to->rack = broker->rack;
+        if (request->wants_registry && broker->id == call->env->node_id) {
+            response.node_id = broker->id;
+            response.registry_urls = find_registry_urls(call, endpoint->host);
+        }
     }
     call_respond(call, &response);
     return;

@@ -78,6 +78,9 @@ struct service {
 
     /* Returns a static table, which the HTTP server serves. */
     const struct http_route *(*routes)(unsigned *ret_count);
+    /* Appends the URLs of the schema registry, separated by commas, for a client that reaches this broker at
+     * `host`. Thread: any. */
+    void (*registry_urls)(const struct api_env *api, struct str host, struct buf *to);
     /* The next three run on any thread that may block briefly. Health has two parts, as
      * in DescribeLogDirs. */
     void (*node_health)(const struct api_env *api, struct node_health *health);

@@ -130,6 +130,44 @@ static void announce_console(void *state)
         LOG_INFO("console.ready", "address=%s/", http_server_address(servers->general));
 }
 
+static void put_registry_url(struct buf *to, const char *scheme, struct str host, const char *port,
+                             const char *path)
+{
+    buf_printf(to, memchr(host.at, ':', host.length) == NULL ? "%s%s://%.*s%s%s" : "%s%s://[%.*s]%s%s",
+               to->length > 0 ? "," : "", scheme, STR_FORMAT(host), port, path);
+}
+
+/* A certificate is more likely to have the advertised name than the address to which the server is bound. */
+static void put_server_urls(const struct http_server *server, const char *listener, struct str advertised,
+                            const char *path, struct buf *to)
+{
+    const char *address = http_server_address(server), *scheme;
+    struct listener_addresses bound;
+    struct buf fault;
+    bool is_wildcard;
+
+    buf_init(&fault, REASON_BYTES_MAX);
+    if (address != NULL && options_http_listener(listener, &bound, &fault) == PST_OK) {
+        scheme = text_starts_with(address, "https:") ? "https" : "http";
+        is_wildcard = listener_host_is_wildcard(bound.at[0].host);
+        if (is_wildcard || (strcmp(scheme, "https") == 0 && !str_equal_text(advertised, bound.at[0].host)))
+            put_registry_url(to, scheme, advertised, strrchr(address, ':'), path);
+        if (!is_wildcard)
+            put_registry_url(to, scheme, str_of(bound.at[0].host), strrchr(address, ':'), path);
+    }
+    buf_free(&fault);
+}
+
+static void put_registry_urls(const struct api_env *api, struct str host, struct buf *to)
+{
+    const struct http_servers *servers = service_state(api, "http");
+
+    if (servers == NULL || !OPTION_NOW(api->options, registry_enable))
+        return;
+    put_server_urls(servers->general, api->options->http_listener, host, "/registry", to);
+    put_server_urls(servers->registry, api->options->registry_listener, host, "", to);
+}
+
 static void stop_http_handlers(void *state)
 {
     const struct http_servers *servers = state;
@@ -164,4 +202,5 @@ const struct service http_service = {
     .stop[SERVICE_EXIT] = end_http_servers,
     .stop[SERVICE_FREE] = free_http_service,
     .announce = announce_console,
+    .registry_urls = put_registry_urls,
 };

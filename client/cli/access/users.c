@@ -4,6 +4,7 @@
 #include "client/cli/core/client_files.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
+#include "client/cli/core/registry_choice.h"
 #include "common/os/file_ops.h"
 
 #include "client/cli/core/offline.h"
@@ -18,6 +19,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 static const char usage[] =
     "usage: penstock users create USER      (also changes the password of an existing user)\n"
@@ -169,7 +171,8 @@ static bool alter_offline(const struct users *users, const char *name, const cha
 
 /* ---- --client-files ---- */
 
-#define CA_FILE_BYTES_MAX (4u << 20)
+#define REGISTRIES_BYTES_MAX 16384u
+#define CA_FILE_BYTES_MAX    (4u << 20)
 
 /* Copies the CAs that this command trusts to ca.pem. Sets *ret_copied to false if the command trusts the
  * system's CAs. Returns false after printing an error. */
@@ -219,6 +222,7 @@ static bool add_in_out_dir(const struct users *users, const char *name, const st
         .mechanism = pst_scram_name(users->mechanism != 0 ? users->mechanism : PST_SCRAM_SHA_512),
         .password = password};
     bool has_ca = false, done;
+    struct buf registries;
 
     if (out_dir_has(dir, "ca-key", ".pem")) {
         cli_error(&users->cli, "%s holds the CA's key; name a directory that you can hand to %s", dir->path,
@@ -228,6 +232,11 @@ static bool add_in_out_dir(const struct users *users, const char *name, const st
     if (files.tls && !copy_trusted_cas(dir, &has_ca))
         return false;
     files.ca_path = has_ca ? "ca.pem" : NULL;
+    buf_init(&registries, REGISTRIES_BYTES_MAX);
+    cli_list_registries(&users->cli, &registries);
+    buf_put_u8(&registries, 0);
+    files.registry =
+        registries.status == PST_OK && registries.length > 1 ? (const char *)registries.at : NULL;
     password_generate(password);
     done = alter_user(users, name, password, meant_mechanisms(users));
     if (done && !client_files_write(dir, &files)) {
@@ -235,6 +244,7 @@ static bool add_in_out_dir(const struct users *users, const char *name, const st
         done = false;
     }
     explicit_bzero(password, sizeof password);
+    buf_free(&registries);
     return done;
 }
 
@@ -261,15 +271,18 @@ static void warn_of_kept_password(const struct users *users, const char *name, u
                       name, pst_scram_name(mechanisms[i]));
 }
 
-/* The user may only have wanted a second copy of the files. */
+/* The user may only have wanted a second copy of the files, or may not know that the name is taken.
+ * A script that supplies a password reads "changed". */
 static void warn_of_replaced_password(const struct users *users, const char *name, unsigned before)
 {
     fflush(stdout);
-    if (users->client_files != NULL && (before & meant_mechanisms(users)) != 0)
+    if ((before & meant_mechanisms(users)) != 0 &&
+        (users->client_files != NULL || (!users->cli.quiet && !users->cli.json && isatty(STDERR_FILENO))))
         cli_error(&users->cli,
-                  "warning: %s had a password, which this %s; give the new files to every client that logs "
+                  "warning: %s had a password, which this %s; give the new %s to every client that logs "
                   "in as %s",
-                  name, users->cli.dry_run ? "would replace" : "has replaced", name);
+                  name, users->cli.dry_run ? "would replace" : "has replaced",
+                  users->client_files != NULL ? "files" : "one", name);
 }
 
 static int add_user(void *arg)

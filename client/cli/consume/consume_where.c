@@ -15,7 +15,7 @@ struct consume_filter {
 
 static void open_filter_decoder(struct decoder *decoder, const struct deserializers *chosen)
 {
-    decoder_init(decoder, chosen->decoder.cache, "no schema registry is known; add --registry URL");
+    decoder_init(decoder, chosen->decoder.cache, NO_REGISTRY);
     decoder->proto_topics = chosen->decoder.proto_topics;
     /* A short value with a schema could pass for a number, and would then silently lack every field. */
     decoder->formats[RECORD_VALUE] = DECODE_RAW;
@@ -85,7 +85,7 @@ static enum pst_status test_decoded_record(struct consume_filter *filter, int32_
     return record_where_test(filter->where, &filter->decoder, partition, record, NULL);
 }
 
-/* For a record that the expression cannot test as it is. DECODE_AUTO would take eight bytes for a number. */
+/* For a record that the expression cannot test as it is. */
 static enum pst_status test_with_schemas(struct consume *consume, const struct pst_message *message,
                                          const struct record *record)
 {
@@ -93,11 +93,20 @@ static enum pst_status test_with_schemas(struct consume *consume, const struct p
     enum decode_format chosen = decoder->formats[RECORD_VALUE];
     enum pst_status status;
 
-    if (record_has_likely_schema(record, RECORD_KEY) || record_has_likely_schema(record, RECORD_VALUE))
+    if (record_has_likely_schema(record, RECORD_KEY) || record_has_likely_schema(record, RECORD_VALUE)) {
         decoder->cache = deserializers_registry(&consume->deserializers, &consume->cli);
+        decoder->no_registry = consume->deserializers.decoder.no_registry;
+    }
     if (consume->deserializers.names[RECORD_VALUE] == NULL && record_has_likely_schema(record, RECORD_VALUE))
-        decoder->formats[RECORD_VALUE] = record->value.length == 8 ? DECODE_AVRO : DECODE_AUTO;
+        decoder->formats[RECORD_VALUE] = DECODE_AUTO;
     status = test_decoded_record(consume->filter, message->partition, record);
+    if (decoder->formats[RECORD_VALUE] != chosen && status == PST_NOT_FOUND && record->value.length == 8) {
+        struct decoded decoded;
+
+        decoder_run(decoder, record, RECORD_VALUE, NULL, &decoded);
+        status =
+            decoded.has_schema ? status : PST_INVALID; /* without its schema, it has passed for a number */
+    }
     if (status != PST_OK && status != PST_NOT_FOUND)
         report_untested(consume, message, record);
     decoder->formats[RECORD_VALUE] = chosen;

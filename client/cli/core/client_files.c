@@ -50,6 +50,8 @@ static void format_for_java(const struct client_files *files, struct buf *to)
                    "sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required "
                    "username=\"%s\" password=\"%s\";\n",
                    files->mechanism, files->name, files->password);
+    if (files->registry != NULL)
+        client_files_put_property(to, "schema.registry.url", files->registry);
 }
 
 static void format_for_librdkafka(const struct client_files *files, struct buf *to)

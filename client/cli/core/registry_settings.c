@@ -2,7 +2,6 @@
 
 #include "common/text/units.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 static struct given_settings {
@@ -82,23 +81,6 @@ void cli_registry_set_default_timeout(int64_t ms)
 {
     if (settings.timeout == NULL)
         settings.registry.timeout_ms = ms;
-}
-
-bool cli_registry_set_default(const char *brokers)
-{
-    const struct registry_settings *given = &settings.registry;
-    struct str rest = str_of(brokers), host;
-    char url[512];
-
-    if (str_of(given->urls).length > 0 || given->user_info != NULL || given->token != NULL)
-        return true;
-    if (!str_next_item(&rest, &host) || !str_ends_with(host, ":9092") ||
-        memchr(host.at, '/', host.length) != NULL)
-        return true;
-    host.length -= strlen(":9092");
-    if (snprintf(url, sizeof url, "http://%.*s:9644/registry", STR_FORMAT(host)) >= (int)sizeof url)
-        return true;
-    return cli_registry_set("schema.registry.url", str_of(url));
 }
 
 void cli_registry_end_file(void)

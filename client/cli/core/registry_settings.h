@@ -9,10 +9,6 @@
 bool cli_registry_set(const char *key, struct str value);
 /* Applies unless the settings have schema.registry.timeout.ms. */
 void cli_registry_set_default_timeout(int64_t ms);
-/* Without a URL, chooses the built-in registry of the first of `brokers`. It does not for a broker on an
- * unusual port, because 9644 may then belong to another cluster, and a login never goes to a guessed address.
- * Returns false if out of memory. */
-bool cli_registry_set_default(const char *brokers);
 /* Returns the key at `index` (0, 1, ...) and sets *ret_value to its value or NULL. Returns NULL after the
  * last. */
 const char *cli_registry_key(size_t index, const char **ret_value);

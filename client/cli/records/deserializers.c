@@ -67,14 +67,15 @@ static int name_registry(const struct cli *cli, const char *url)
 
 int cli_open_schema_cache(const struct cli *cli, const char *url, struct schema_cache **ret)
 {
-    const struct registry_settings *settings = cli_registry_settings();
+    struct registry_settings settings;
     int code = name_registry(cli, url);
 
     *ret = NULL;
     if (code != CLI_OK)
         return code;
-    if (cli_choose_registry(cli, true) &&
-        (str_of(settings->urls).length == 0 || (*ret = schema_cache_new(settings, &real_clock)) != NULL))
+    settings = *cli_registry_settings();
+    cli_choose_registry(cli, &settings);
+    if (settings.urls == NULL || (*ret = schema_cache_new(&settings, &real_clock)) != NULL)
         return CLI_OK;
     cli_error(cli, "out of memory");
     return CLI_FAILED;
@@ -85,6 +86,7 @@ struct schema_cache *deserializers_registry(struct deserializers *it, const stru
     if (!it->has_sought_registry) {
         it->has_sought_registry = true;
         (void)cli_open_schema_cache(cli, NULL, &it->decoder.cache);
+        it->decoder.no_registry = cli_registry_refusal() != NULL ? cli_registry_refusal() : NO_REGISTRY;
     }
     return it->decoder.cache;
 }
@@ -94,14 +96,18 @@ static bool has_format(const struct deserializers *it, enum decode_format format
     return it->decoder.formats[RECORD_KEY] == format || it->decoder.formats[RECORD_VALUE] == format;
 }
 
-/* Only Avro cannot do without a registry. The other formats look for it at the first schema ID. */
+/* Only Avro cannot do without a registry. `auto` asks the broker for one at the first schema ID. */
 static int open_registry_cache(struct deserializers *it)
 {
     int code = name_registry(it->cli, it->registry);
+    bool is_named = str_of(cli_registry_settings()->urls).length > 0;
 
-    if (code == CLI_OK && has_format(it, DECODE_AVRO) && deserializers_registry(it, it->cli) == NULL)
-        return cli_report_missing_registry(it->cli);
-    return code;
+    if (code != CLI_OK || !(has_format(it, DECODE_AVRO) || has_format(it, DECODE_PROTOBUF) ||
+                            (is_named && has_format(it, DECODE_AUTO))))
+        return code;
+    return deserializers_registry(it, it->cli) == NULL && has_format(it, DECODE_AVRO)
+               ? cli_report_missing_registry(it->cli)
+               : CLI_OK;
 }
 
 static int open_proto_files(struct deserializers *it)
@@ -139,7 +145,7 @@ static bool choose_implied_formats(struct deserializers *it)
 static void begin_decoding(struct deserializers *it, const struct cli *cli)
 {
     it->cli = cli;
-    decoder_init(&it->decoder, NULL, "no schema registry is known; add --registry URL");
+    decoder_init(&it->decoder, NULL, NO_REGISTRY);
     for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++) {
         it->decoder.formats[part] = DECODE_RAW;
         if (!decode_format_parse(str_of(it->names[part]), &it->decoder.formats[part]))
@@ -332,7 +338,7 @@ static int64_t fetch_record_schemas(struct deserializers *it, const char *topic,
                 it->wasted_us[part] < DEFAULT_WAIT_MS * 1000 / 2 && record_has_likely_schema(record, part)
                     ? DECODE_AUTO
                     : DECODE_RAW;
-        if (!it->has_sought_registry && (formats[part] == DECODE_AUTO || formats[part] == DECODE_PROTOBUF) &&
+        if (!it->has_sought_registry && formats[part] == DECODE_AUTO &&
             record_has_likely_schema(record, part))
             deserializers_registry(it, it->cli);
     }
@@ -384,8 +390,9 @@ void deserializers_run(struct deserializers *it, const struct pst_message *messa
         if (ret[part].decoded.problem == NULL)
             continue;
         /* The default registry may only have been down, so the record is not to blame. */
-        ret[part].decoded.is_registry_problem |=
-            ret[part].decoded.needs_registry && cli_has_refused_registry();
+        ret[part].decoded.is_registry_problem |= ret[part].decoded.needs_registry &&
+                                                 cli_registry_refusal() != NULL &&
+                                                 it->decoder.formats[part] != DECODE_AUTO;
         if (it->refuses == REFUSES_ALL_PROBLEMS ||
             (it->refuses == REFUSES_REGISTRY_PROBLEMS && ret[part].decoded.is_registry_problem)) {
             if (!it->is_registry_problem)

@@ -5,6 +5,8 @@
 #include "client/cli/core/cli.h"
 #include "protocol/decode/decoder.h"
 
+#define NO_REGISTRY "no schema registry is known; add --registry URL"
+
 struct deserializers {
     const struct cli *cli;   /* set by deserializers_open, if anything is to be decoded */
     const char *names[2];    /* by enum record_part: a format or a pack string; NULL: print the bytes */

@@ -36,11 +36,12 @@ int registry_client_open(struct registry_client *client, const char *url)
     int code = CLI_OK;
 
     if ((url != NULL && !cli_registry_set("schema.registry.url", str_of(url))) ||
-        (!client->is_source && !cli_choose_registry(client->cli, true)) ||
         !cli_registry_move(client->arena, settings)) {
         cli_error(client->cli, "out of memory");
         return CLI_FAILED;
     }
+    if (!client->is_source)
+        cli_choose_registry(client->cli, settings);
     if (str_of(settings->urls).length == 0)
         return cli_report_missing_registry(client->cli);
     buf_init(&reason, 4096);

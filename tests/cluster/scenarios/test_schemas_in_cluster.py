@@ -1,7 +1,9 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """Every node serves the schema registry, and no id is given twice when nodes race or the leader dies."""
 import struct
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from tests.cluster.nodes import Cluster, eventually
 from tests.cluster.routes import Routes
@@ -10,7 +12,7 @@ from tests.harness.batches import batch, batch_of
 from tests.harness.groups import GroupClient
 from tests.harness.http_api import AUTHORIZER, plain_users
 from tests.harness.mock_registry import framed
-from tests.harness.penstock import run
+from tests.harness.penstock import BUILD, TMP, run
 from tests.harness.relaying import named, now_ms, read_until, reschedule_id
 from tests.harness.schemas import Schemas, avro_record
 from tests.harness.schemas_topic import check_refusals
@@ -18,6 +20,7 @@ from tests.harness.teams import grant, log_in
 
 ACLS = [AUTHORIZER, "super.users=User:ANONYMOUS;User:admin"]
 EPOCH_OF_BROKERS = struct.pack(">i", -0x5053)
+PROGRAM = BUILD + "/penstock"
 given: dict[int, str] = {}
 
 
@@ -104,6 +107,26 @@ def the_leader_is_killed_during_registrations() -> None:
     check_all_ids()
 
 
+def commands_find_a_registry_on_any_node() -> None:
+    """The first node serves no registry, so the user's commands and files must lead to the others."""
+    first = cluster.brokers[1]
+    first.stop()
+    first.settings.append("penstock.http.listener=")
+    first.start()
+    first.cli("topics", "create", "found")
+    first.cli("acls", "allow", "alice", "read,write", "topic", "found")
+    eventually(lambda: apis[2].register("found-value", '"int"'), 120)
+    login = ["-b", "127.0.0.1:%d" % first.inner_port, "-X", "security.protocol=SASL_PLAINTEXT", "-X", "sasl.mechanism=PLAIN",
+             "-X", "sasl.username=alice", "-X", "sasl.password=secret"]
+    eventually(lambda: subprocess.run([PROGRAM, "produce", "found", "-s", "value=avro", *login], input=b"7\n").returncode == 0)
+    first.cli("users", "create", "carol", "--client-files", TMP + "/carol")
+    urls = Path(TMP, "carol/carol.properties").read_text().split("schema.registry.url=")[1].strip().split(",")
+    assert sorted(urls) == sorted("http://127.0.0.1:%d/registry" % cluster.brokers[node_id].http_port for node_id in (2, 3))
+    cluster.brokers[2].stop()
+    for flags in [], ["-r", ",".join(urls)], ["-r", ",".join(reversed(urls))]:
+        assert subprocess.check_output([PROGRAM, "schemas", "show", "found-value", *login, *flags]).strip() == b'"int"'
+
+
 cluster = Cluster()
 cluster.controllers[0].configure(ACLS)
 with cluster:
@@ -115,4 +138,5 @@ with cluster:
     apis = {node_id: Schemas(node.start()) for node_id, node in cluster.brokers.items()}
     routes = Routes(cluster)
     run(nodes_race_for_ids, a_change_is_visible_at_once_everywhere, every_node_applies_the_users_permissions, a_node_refuses_harm_before_it_forwards,
-        an_accepted_record_is_delivered_to_another_node, every_node_sees_another_owner, the_leader_is_killed_during_registrations)
+        an_accepted_record_is_delivered_to_another_node, every_node_sees_another_owner, the_leader_is_killed_during_registrations,
+        commands_find_a_registry_on_any_node)

@@ -3,6 +3,7 @@ import json, os, pty, subprocess, termios
 from pathlib import Path
 
 from tests.harness.penstock import TMP, Broker, run
+from tests.harness.terminal import on_terminal
 from tests.integration.cli.pipelines import SECONDS, command, committed, content, fill, next_line, penstock, running
 
 broker = Broker("imports", ["log.retention.ms=-1", "num.partitions=2", "offsets.topic.num.partitions=1"]).start()
@@ -162,6 +163,9 @@ def a_replaced_password_is_reported() -> None:
     assert b"had a password" not in create("--client-files shop")
     assert b"shop had a password, which this would replace" in create("--client-files shop2 --dry-run")
     assert b"shop had a password, which this has replaced" in create("--client-files shop2")
+    port = int(os.environ["PENSTOCK_BROKER"].split(":")[1])
+    screen = on_terminal(port, "users", "create", "shop", environment={"PENSTOCK_PASSWORD": "correct horse"})
+    assert "shop had a password, which this has replaced" in screen
 
 
 run(a_line_that_the_terminal_cuts_is_refused, an_undecoded_record_is_no_tombstone, a_time_may_be_a_date_or_in_quotes,

@@ -83,7 +83,7 @@ def it_reads_decoded_records():
         penstock("produce %s %s" % (kind, decoding), b'{"id":1}\n{"id":2}\n')
         assert content(kind, decoding + "--where 'id = 2'") == b'{"id":2}\n'
         assert content(kind, decoding + OFFSETS + "--where 'id = 2' -D '' --exec cat -G " + kind) == b"1\n"
-        penstock("consume %s -o beginning -e --where 'id = 2'" % kind, status=1, says="add --registry URL")
+        assert content(kind, OFFSETS + "--where 'id = 2'") == b"1\n"
 
 
 def a_first_attempt_is_led_to_the_search():

@@ -12,7 +12,8 @@ ORDER, ORDER_BYTES, ESCAPED = '{"price":1,"quantity":2}', framed(1, b"\x02\x04")
 
 
 def store(topic: str, *values: bytes) -> None:
-    penstock("produce -q -J -t " + topic, "\n".join(json.dumps({"key": "k", "payload_base64": base64.b64encode(value).decode()}) for value in values).encode())
+    lines = (json.dumps({"key": "k", "payload_base64": base64.b64encode(value).decode()}) for value in values)
+    penstock("produce -q -J -t " + topic, "\n".join(lines).encode())
 
 
 def shown(line: str, status: int = 0) -> str:
@@ -55,11 +56,13 @@ def what_only_looks_like_a_schema_stays() -> None:
     """The first number has the ID of the orders' schema, and ends with an order that fits it."""
     store("numbers", framed(1, b"\xc8\x01\x04"), struct.pack(">q", 1700000000000), b"\x01" * 20, b"\0\0\0\7")
     assert shown("consume numbers -o beginning -e") == shown("consume numbers -o beginning -e -s raw")
+    penstock("consume numbers -o 1:2 -e --where quantity=2 " + FLAGS, status=1, says="cannot test this record")
     store("orders", framed(1, b"\xc8\x01\x04"), framed(99, b"unknown"), framed(1, b"too long"), ORDER_BYTES)
     lines = shown("consume orders -o 2 -e").splitlines()
     notes = [line for line in lines if line.startswith("penstock")]
     assert len(notes) == 1 and "offset 3: the value seems to have a schema, but is printed as it is" in notes[0], lines
-    assert [line for line in lines if line not in notes] == ['{"price":100,"quantity":2}', r"\x00\x00\x00\x00cunknown", r"\x00\x00\x00\x00\x01too long", ORDER]
+    lines.remove(notes[0])
+    assert lines == ['{"price":100,"quantity":2}', r"\x00\x00\x00\x00cunknown", r"\x00\x00\x00\x00\x01too long", ORDER]
 
 
 def a_silent_registry_is_asked_once_and_only_for_a_schema() -> None:
@@ -68,7 +71,8 @@ def a_silent_registry_is_asked_once_and_only_for_a_schema() -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
         silent.setblocking(False)
         for topic, connections in ("plain", 0), ("many", 1):
-            screen = on_terminal(broker.port, "consume", topic, "-o", "beginning", "-e", "-X", "schema.registry.url=http://127.0.0.1:%d" % silent.getsockname()[1])
+            url = "http://127.0.0.1:%d" % silent.getsockname()[1]
+            screen = on_terminal(broker.port, "consume", topic, "-o", "beginning", "-e", "-X", "schema.registry.url=" + url)
             assert screen.count("cannot be reached") == connections and screen.count("ab\n") == 10 * connections, screen
             for _ in range(connections):
                 silent.accept()[0].close()
@@ -81,7 +85,7 @@ def a_silent_registry_is_asked_once_and_only_for_a_schema() -> None:
 
 broker = Broker(settings=QUICK_BROKER).start()
 os.environ["PENSTOCK_BROKER"] = "127.0.0.1:%d" % broker.port
-SETTINGS = ["-X", "schema.registry.url=http://127.0.0.1:%d/registry" % broker.http_port, "-X", "schema.registry.timeout.ms=30s"]
+SETTINGS = ["-X", "schema.registry.timeout.ms=30s"]  # a loaded machine may need longer than a terminal waits
 FLAGS = " ".join(SETTINGS)
 penstock("schemas register orders-value - --type avro " + FLAGS, avro_record("Order", "price", "quantity").encode())
 penstock("topics create orders -p 1 -c penstock.index=key")

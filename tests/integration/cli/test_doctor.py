@@ -55,7 +55,7 @@ def expect(found, step, *parts):
 def a_working_client_passes_every_step():
     secured = ["security.protocol=SASL_SSL", TRUST, *login("root")]
     steps = [step["step"] for step in doctor("BOTH", *secured)]
-    assert steps == ["settings", "name", "port", "protocol", "certificate", "login", "versions", "advertised", "permission"], steps
+    assert steps == ["settings", "name", "port", "protocol", "certificate", "login", "versions", "advertised", "permission", "registry"], steps
     assert doctor("BOTH", *secured, words=["-q"]) == []
     expect(failure("BOTH", *secured, words=["missing"]), "permission", "missing")
 

@@ -155,7 +155,7 @@ def the_command_line_has_the_flags_of_kcat() -> None:
     assert base64.b64decode(lines[7]["payload_base64"]) == RECORDS[7][1] and "offset 7: the value is printed as it is" in done.stderr
     done = consume("orders", "-r", registry.url.replace("//", "//reader:wrong-password@"), "-c", "1")
     assert "HTTP status 401" in done.stderr and "wrong-password" not in done.stderr
-    for flags, message in ((["-s", "avro"], "add --registry URL"), (["-s", "value=xml"], "expected auto"), (["-r", "u:hunter2@host"], "expected http://"),
+    for flags, message in ((["-s", "value=xml"], "expected auto"), (["-r", "u:hunter2@host"], "expected http://"),
                            (["-r", registry.url, "-X", "schema.registry.timeout.ms=0"], "expected a time from 1ms to 1h")):
         done = consume("orders", *flags)
         assert done.returncode == 2 and message in done.stderr and "hunter2" not in done.stderr, done

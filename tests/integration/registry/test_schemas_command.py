@@ -138,16 +138,18 @@ def a_secured_broker_needs_only_its_own_login():
     login = ["-X", "security.protocol=SASL_PLAINTEXT", "-X", "sasl.mechanism=PLAIN", "-X", "sasl.username=admin", "-X", "sasl.password=secret"]
     Schemas(broker, "admin:secret").register("s", '"int"')
     assert subprocess.check_output([PENSTOCK, "schemas", "list", "-q", "-b", "127.1:%d" % broker.port_of("USERS"), *login]) == b"s\n"
+    own = Proxy(source, lambda _, path: (0, Schemas(broker, "admin:secret").get(path.removeprefix("/registry").split("?")[0])))
     other = Proxy(source, lambda *_: (0, []))
-    for url, sent in (other.url + "/registry", "admin:secret"), (other.url, ""), (other.url.replace("127.0.0.1", "127.1") + "/registry", ""):
+    for url, sent in (own.url + "/registry", {"", "admin:secret"}), (own.url, {""}), (other.url + "/registry", {""}):
+        own.logins.clear()
         other.logins.clear()
-        schemas(broker, " ".join(["list", "-r", url, *login]))
-        assert other.logins == {sent}, url
+        subprocess.check_output([PENSTOCK, "schemas", "list", "-r", url, "-b", "127.0.0.1:%d" % broker.port_of("USERS"), *login])
+        assert own.logins | other.logins == sent, url
     broker.settings += ["penstock.http.listener=http://127.0.0.2:%d" % other.server_port]
     broker.restart()
     other.logins.clear()
-    assert subprocess.run([PENSTOCK, "schemas", "list", "-b", "127.0.0.1:%d" % broker.port_of("USERS"), *login], capture_output=True).returncode != 0
-    assert other.logins == {""}, "another program has the port on 127.0.0.1"
+    assert subprocess.check_output([PENSTOCK, "schemas", "list", "-q", "-b", "127.0.0.1:%d" % broker.port_of("USERS"), *login]) == b"s\n"
+    assert not other.logins, "another program has the port on 127.0.0.1"
     broker.stop()
 
 

@@ -177,6 +177,8 @@ RIGHT = {"topics list -q -F kcat.conf": {"status": 0, "output": b"__transaction_
          "offsets orders": {"output": b"TOPIC   PARTITION  START  END  RECORDS\norders          0      0    5        5\n"},
          "topics partitions spare 4 --validate-only -J": {"output": [{"outcome": "valid"}]},
          "queues describe mail -J": {"output": [{"rules": {"dead_retention_ms": -1}}]},
+         "doctor orders -J": {"status": 0, "output": [{"step": step, "ok": True} for step in
+                                                      "settings name port protocol versions advertised permission registry".split()]},
          "export topics": {"output": EXPORTED}}
 
 
