@@ -7,6 +7,7 @@
 #include "client/cli/core/lines.h"
 #include "client/cli/core/print.h"
 #include "client/cli/produce/produce_ids.h"
+#include "client/cli/produce/produce_key.h"
 #include "client/cli/produce/produce_offsets.h"
 #include "client/cli/produce/produce_preview.h"
 #include "client/cli/produce/produce_retention.h"
@@ -32,7 +33,8 @@
 #include <unistd.h>
 
 #define CHECKED_BYTES_MAX 4096 /* later topics of -J are not checked */
-#define TEXT_FACTOR_MAX   64   /* with escapes and field names, a text can be much larger than its record */
+#define MANY_LINES        10
+#define TEXT_FACTOR_MAX   64 /* with escapes and field names, a text can be much larger than its record */
 
 static const char usage[] =
     "usage: penstock produce TOPIC [OPTION]... [FILE]...\n"
@@ -58,10 +60,11 @@ static const char examples[] =
     "  echo hello | penstock produce greetings\n"
     "  echo 'ann 00ff' | penstock produce users -f '%k %s{hex}\\n' --offsets\n"
     "  penstock produce -t users -K : < users.txt         # key:value lines\n"
+    "  echo '{\"id\":7}' | penstock produce -t users --key-field id   # JSON Lines with keys\n"
     "  penstock produce -t photos picture.jpg             # a file is a record\n"
     "  echo remind | penstock produce -t orders.later --delay 15m   # needs penstock.deliver.to\n"
     "  penstock produce -t stock -X transactional.id=import < stock.txt   # all lines or none\n"
-    "  echo '{\"id\":7}' | penstock produce -t bills -s value=avro -r http://127.0.0.1:9644/registry\n"
+    "  echo '{\"id\":7}' | penstock produce -t bills -s value=avro\n"
     "  penstock consume orders -o beginning -e -J > backup\n"
     "  penstock produce -J < backup                       # appends every record again\n";
 
@@ -71,6 +74,7 @@ struct produce {
     int64_t partition;
     bool partition_chosen; /* -p */
     const char *key;
+    struct key_field key_field;
     struct str key_delimiter; /* null: none */
     struct str delimiter;     /* null: lines */
     struct pst_header headers[HEADER_FLAGS_MAX];
@@ -203,6 +207,10 @@ static const struct cli_flag flags[] = {
      "the partition, or any (default): chosen by key, sticky without a key"},
     {'k', "key", "KEY", CLI_TEXT(struct produce, key), NULL,
      "the key of every record, or with -K of the lines without one"},
+    {0, "key-field", "PATH", CLI_TEXT(struct produce, key_field.text), NULL,
+     "take each key from this field of the JSON value, such as id or customer.id, and skip blank lines. A "
+     "string gives its text, and a number or boolean is taken as it is written. Anything else, or a missing "
+     "field, is an error. With -s key=FORMAT, the field's JSON is encoded"},
     {'K', "key-delimiter", "S", CLI_CALL(take_key_delimiter), NULL,
      "split each line at S into key and value, and skip blank lines unless -k is given; S may use the "
      "escapes \\t \\n \\r \\0 \\xNN"},
@@ -222,7 +230,8 @@ static const struct cli_flag flags[] = {
      "encode JSON keys and values, or with key=FORMAT or value=FORMAT one of them: avro, protobuf, json "
      "(with a JSON Schema), auto (any of these) or raw"},
     {'r', "registry", "URL", CLI_TEXT(struct produce, serializers.registry), NULL,
-     "the schema registry (default: the setting schema.registry.url); without -s, it implies -s value=auto"},
+     "the schema registry (default: the setting schema.registry.url, or the broker's own); without -s, it "
+     "implies -s value=auto"},
     {0, "value-schema", "SCHEMA", CLI_TEXT(struct produce, serializers.parts[RECORD_VALUE].schema), NULL,
      "an ID, SUBJECT or SUBJECT@VERSION (default: the latest version of TOPIC-value)"},
     {0, "key-schema", "SCHEMA", CLI_TEXT(struct produce, serializers.parts[RECORD_KEY].schema), NULL,
@@ -332,23 +341,29 @@ static void report_first_ambiguity(struct produce *produce, const struct lines *
     report_on_input(produce, from, &produce->serializers.warning);
 }
 
-static bool encode_and_send(struct produce *produce, const struct lines *from, struct pst_record *record)
+static void report_bad_value(const struct produce *produce, const struct lines *from, struct str value,
+                             const struct buf *problem)
 {
-    struct str value = str_of_bytes(record->value, record->value_bytes);
-
-    if (serializers_run(&produce->serializers, record, produce->cli.json ? &produce->json : NULL)) {
-        report_first_ambiguity(produce, from);
-        return send_record(produce, record);
-    }
-    if (from->number == 0 && serializer_encodes(&produce->serializers.parts[RECORD_VALUE]) &&
-        has_json_lines(value))
+    if (from->number == 0 && has_json_lines(value) &&
+        (serializer_encodes(&produce->serializers.parts[RECORD_VALUE]) || produce->key_field.text != NULL))
         cli_error(
             &produce->cli,
             "%s has several lines of JSON, but a FILE is one record; add -l to send each line as a record",
             from->name);
     else
-        report_on_input(produce, from, &produce->serializers.problem);
-    return false;
+        report_on_input(produce, from, problem);
+}
+
+static bool encode_and_send(struct produce *produce, const struct lines *from, struct pst_record *record)
+{
+    struct str value = str_of_bytes(record->value, record->value_bytes);
+
+    if (!serializers_run(&produce->serializers, record, produce->cli.json ? &produce->json : NULL)) {
+        report_bad_value(produce, from, value, &produce->serializers.problem);
+        return false;
+    }
+    report_first_ambiguity(produce, from);
+    return send_record(produce, record);
 }
 
 /* Sends a record with this key and value, and the topic, partition and headers from the flags. */
@@ -356,6 +371,10 @@ static bool send_parts(struct produce *produce, const struct lines *from, struct
 {
     struct pst_record record = PST_RECORD_INIT;
 
+    if (produce->key_field.text != NULL && !key_field_read(&produce->key_field, value, &key)) {
+        report_bad_value(produce, from, value, &produce->key_field.problem);
+        return false;
+    }
     record.topic = produce->topic;
     record.partition = (int32_t)produce->partition;
     record.key = produce->null_empty && key.length == 0 ? NULL : key.at;
@@ -389,6 +408,10 @@ static bool send_line(struct produce *produce, const struct lines *lines, struct
     if (produce->format != NULL)
         return produce->format->parse(produce->format, lines, line) &&
                send_record(produce, &produce->format->record);
+    if (produce->key_field.text != NULL && is_blank_line(line)) {
+        produce->input_count++;
+        return true;
+    }
     if (is_blank_json_line(produce, line))
         return true;
     if (delimiter.at == NULL)
@@ -575,6 +598,30 @@ static bool send_framed_records(struct produce *produce, struct lines *lines)
     return result != LINES_FAILED;
 }
 
+/* A document with several lines, such as indented JSON or XML, is usually meant as one record. */
+static size_t count_separate_lines(struct str text)
+{
+    size_t count = 0;
+    struct str line;
+
+    text = json_without_mark(text);
+    if (!decode_is_text(text) || json_kind(text) == '<' || !str_is_null(json_checked(text)))
+        return 0;
+    while (str_next_part(&text, '\n', &line))
+        count += !is_blank_line(line);
+    return count;
+}
+
+static void hint_of_lines(const struct produce *produce, const struct lines *lines)
+{
+    struct str text = str_of_bytes(lines->unread, lines->unread_bytes);
+    size_t count = produce->has_checked_input || produce->cli.quiet ? 0 : count_separate_lines(text);
+
+    if (count >= MANY_LINES || (count > 1 && has_json_lines(text)))
+        cli_error(&produce->cli, "%s has %zu lines, and is one record; to send each line as a record, add -l",
+                  lines->name, count);
+}
+
 /* Reads to the end, because pipes and the files in /proc do not report their size. */
 static bool send_whole_file(struct produce *produce, struct lines *lines)
 {
@@ -588,10 +635,13 @@ static bool send_whole_file(struct produce *produce, struct lines *lines)
     while ((result = lines_read_more(lines)) == LINES_MORE)
         continue;
     produce->read_bytes += lines->unread_bytes;
-    if (result == LINES_INTERRUPTED ||
-        (result == LINES_END &&
-         send_parts(produce, lines, str_of(produce->key), str_of_bytes(lines->unread, lines->unread_bytes))))
+    if (result == LINES_INTERRUPTED)
         return true;
+    if (result == LINES_END &&
+        send_parts(produce, lines, str_of(produce->key), str_of_bytes(lines->unread, lines->unread_bytes))) {
+        hint_of_lines(produce, lines);
+        return true;
+    }
     if (produce->refusal == PST_ERR_MESSAGE_TOO_LARGE ||
         (int64_t)lines->unread_bytes > lines->record_bytes_max)
         fputs("A FILE is one record; to send each of its lines as a record, add -l.\n", stderr);
@@ -794,6 +844,10 @@ static int check_options(const struct produce *produce)
          produce->delimiter.at != NULL || produce->header_count > 0))
         return cli_usage(&produce->cli, "-k, -K, -D, -H and -Z cannot be used with -J, where each line has "
                                         "its own key, value and headers");
+    if (produce->key_field.text != NULL &&
+        (parses_fields(produce) || produce->key != NULL || produce->key_delimiter.at != NULL))
+        return cli_usage(&produce->cli,
+                         "--key-field cannot be used with -k, -K, -f or -J, which also give the key");
     if (produce->topic == NULL && produce->cli.argc == 0 && !input_names_topics(produce))
         return cli_usage(&produce->cli, "no topic given");
     return CLI_OK;
@@ -823,7 +877,7 @@ static bool topic_can_schedule(const struct produce *produce)
 static bool is_changed_offset_ambiguous(const struct produce *produce)
 {
     if (!produce->has_several_partitions || produce->partition != PST_PARTITION_ANY || produce->key != NULL ||
-        produce->key_delimiter.at != NULL)
+        produce->key_delimiter.at != NULL || produce->key_field.text != NULL)
         return false;
     for (size_t i = 0; i < produce->header_count; i++) {
         if (schedule_header_names_offset(
@@ -1001,6 +1055,9 @@ int cli_produce(int argc, char **argv)
     if (code == CLI_OK)
         code = serializers_open(&produce.serializers, &produce.cli);
     if (code == CLI_OK)
+        code = key_field_open(&produce.key_field, &produce.cli,
+                              serializer_encodes(&produce.serializers.parts[RECORD_KEY]));
+    if (code == CLI_OK)
         code = run_produce(&produce);
     if (produce.offsets.incomplete) {
         cli_error(&produce.cli, "out of memory, so some offsets were not printed");
@@ -1008,6 +1065,7 @@ int cli_produce(int argc, char **argv)
     }
     produce_offsets_close(&produce.offsets);
     produce_retention_free(&produce.retention);
+    key_field_close(&produce.key_field);
     scanner_free(&produce.scanner);
     serializers_close(&produce.serializers);
     buf_free(&produce.checked);
