@@ -3,7 +3,7 @@ import base64, json, os, socket, struct
 from pathlib import Path
 
 from tests.harness.mock_registry import framed
-from tests.harness.penstock import TMP, Broker, run
+from tests.harness.penstock import TMP, Broker, run, wait_for
 from tests.harness.schemas import avro_record
 from tests.harness.terminal import on_terminal
 from tests.integration.cli.pipelines import QUICK_BROKER, content, penstock
@@ -17,7 +17,7 @@ def store(topic: str, *values: bytes) -> None:
 
 
 def shown(line: str, status: int = 0) -> str:
-    return on_terminal(broker.port, *line.split(), *SETTINGS, status=status)
+    return on_terminal(broker.port, *line.split(), *SETTINGS, status=status, columns=200)
 
 
 def a_terminal_gets_json() -> None:
@@ -50,6 +50,16 @@ def flags_decode_everywhere() -> None:
 def a_search_by_field_needs_no_format() -> None:
     assert shown("consume orders -o beginning -q -c 1 --where quantity=2") == ORDER + "\n"
     assert content("orders", "-c 1 --where quantity=2 " + FLAGS) == ORDER_BYTES + b"\n"
+
+
+def jobs_and_dead_letters_are_decoded() -> None:
+    penstock("queues create billing")
+    penstock("produce billing -s value=avro --value-schema orders-value " + FLAGS, ORDER.encode())
+    assert ORDER in shown("queues peek billing")
+    assert ORDER in shown("queues receive billing -c 1 --ack reject")
+    wait_for(lambda: penstock("queues dead-letters billing -J"), "the dead letter")
+    assert ORDER in shown("queues dead-letters billing")
+    assert "price" not in shown("queues dead-letters billing -s raw") and b"price" not in penstock("queues dead-letters billing")
 
 
 def what_only_looks_like_a_schema_stays() -> None:
@@ -91,5 +101,5 @@ penstock("schemas register orders-value - --type avro " + FLAGS, avro_record("Or
 penstock("topics create orders -p 1 -c penstock.index=key")
 store("orders", ORDER_BYTES, b"text")
 run(a_terminal_gets_json, the_bytes_can_be_seen, programs_get_the_bytes, flags_decode_everywhere, a_search_by_field_needs_no_format,
-    what_only_looks_like_a_schema_stays, a_silent_registry_is_asked_once_and_only_for_a_schema)
+    jobs_and_dead_letters_are_decoded, what_only_looks_like_a_schema_stays, a_silent_registry_is_asked_once_and_only_for_a_schema)
 broker.stop()
