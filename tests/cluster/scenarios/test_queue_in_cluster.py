@@ -35,6 +35,22 @@ def each_node_sees_the_idempotency_keys_of_all() -> None:
     nodes[0].cli("queues", "delete", "keyed")
 
 
+def a_subscription_and_a_filtered_redrive_span_the_nodes() -> None:
+    assert nodes[0].ask("PUT", "/queues/picked", {"from": "events"})[0] == 422
+    nodes[0].cli("topics", "create", "events", "-p", "3", "-r", "3")
+    eventually(lambda: all(node.ask("GET", "/topics/events")[0] == 200 for node in nodes), 120)
+    eventually(lambda: nodes[1].ask("PUT", "/queues/picked", {"from": "events", "where": "key = 'a'", "replicas": 3})[0] in (200, 201), 120)
+    eventually(lambda: nodes[2].ask("PUT", "/queues/picked", {"where": "key = 'b:1'"})[0] == 200, 120)
+    for partition in "012":
+        nodes[0].cli("produce", "events", "-p", partition, "-K", "=", stdin='a={}\nb:1={"n":%s}\n' % partition)
+    assert sorted(nodes[1].cli("queues", "receive", "picked", "-c", "3", "--ack", "reject").split()) == ['{"n":%d}' % n for n in range(3)]
+    await_counts(nodes[0], "picked", [0, 0, 0, 3])
+    assert nodes[2].ask("POST", "/queues/picked/redrive", {"where": "n != 1"})[1]["sent"] == 2
+    await_counts(nodes[0], "picked", [2, 0, 0, 1])
+    nodes[0].cli("queues", "delete", "picked")
+    nodes[0].cli("topics", "delete", "events")
+
+
 def a_follower_deletes_no_waiting_job() -> None:
     nodes[0].cli("queues", "create", "kept", "-r", "3", "--finished-retention", "0", "--lock", "1h")
     nodes[0].cli("configs", "set", "-t", "kept", "retention.bytes=0")
@@ -101,5 +117,5 @@ with cluster:
     nodes = [cluster.add(node_id, SETTINGS) for node_id in (1, 2, 3)]
     for added in nodes:
         added.start()
-    run(all_nodes_create_it_at_once, each_node_sees_the_idempotency_keys_of_all, a_follower_deletes_no_waiting_job,
-        jobs_outlast_the_leader_of_the_delay_topic, any_node_operates_it_and_refuses_damage)
+    run(all_nodes_create_it_at_once, each_node_sees_the_idempotency_keys_of_all, a_subscription_and_a_filtered_redrive_span_the_nodes,
+        a_follower_deletes_no_waiting_job, jobs_outlast_the_leader_of_the_delay_topic, any_node_operates_it_and_refuses_damage)
