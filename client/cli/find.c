@@ -203,7 +203,7 @@ static bool print_found_records(struct find_command *find, int32_t partition)
     return output_flush(); /* main reports that error */
 }
 
-static bool find_in_partition(struct find_command *find, int32_t partition)
+static bool print_matches_of_partition(struct find_command *find, int32_t partition)
 {
     find->next = find->from;
     find->end = INT64_MAX;
@@ -244,7 +244,7 @@ static int run_find(struct find_command *find)
         return CLI_FAILED;
     }
     for (int32_t i = 0; i < partition_count && find->printed < find->count; i++) {
-        if ((find->partition < 0 || find->partition == i) && !find_in_partition(find, i))
+        if ((find->partition < 0 || find->partition == i) && !print_matches_of_partition(find, i))
             return CLI_FAILED;
     }
     if (find->printed == 0)
