@@ -8,14 +8,17 @@ from tests.harness.penstock import run
 from tests.harness.skip_cases import plan_skip, skip_cases_at
 
 LOGINS = ["penstock.http.listener=http://127.0.0.1:0", "penstock.http.auth.listener=USERS", *plain_users("USERS", "root", "reader"),
-          "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT", "default.replication.factor=3"]
+          "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT", "default.replication.factor=3",
+          "group.initial.rebalance.delay.ms=0", "group.streams.initial.rebalance.delay.ms=0"]
 
 
-def share_groups_are_enabled() -> None:
-    update = {"timeoutMs": 60000, "featureUpdates": [{"feature": "share.version", "maxVersionLevel": 1, "upgradeType": 1}]}
+def share_and_streams_groups_are_enabled() -> None:
+    update = {"timeoutMs": 60000, "featureUpdates": [{"feature": name, "maxVersionLevel": 1, "upgradeType": 1}
+                                                     for name in ("share.version", "streams.version")]}
     assert ask(cluster.brokers[1].client(120), "UpdateFeatures", 1, update)["errorCode"] == 0
     for broker in cluster.brokers.values():
         eventually(lambda broker=broker: ask(broker.client(), "ShareGroupDescribe", 1, {"groupIds": ["g"]})["groups"][0]["errorCode"] != 35, 120)
+        eventually(lambda broker=broker: ask(broker.client(), "StreamsGroupDescribe", 0, {"groupIds": ["g"]})["groups"][0]["errorCode"] != 35, 120)
 
 
 def a_plan_outlives_its_coordinator_and_its_leaders() -> None:
@@ -46,4 +49,4 @@ with cluster:
         node.settings.append("listeners=PLAINTEXT://127.0.0.1:%d,USERS://127.0.0.1:%d" % (node.fixed_port, node.inner_port))
         node.start()
     site = Site(dict(cluster.brokers), cluster.brokers[1].inner_port)
-    run(share_groups_are_enabled, *cases_at(site), *skip_cases_at(site), a_plan_outlives_its_coordinator_and_its_leaders)
+    run(share_and_streams_groups_are_enabled, *cases_at(site), *skip_cases_at(site), a_plan_outlives_its_coordinator_and_its_leaders)

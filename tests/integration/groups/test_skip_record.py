@@ -122,7 +122,8 @@ def one_command_frees_a_crash_loop_and_its_repeat_does_nothing() -> None:
 
 def commands_that_wait() -> None:
     with ThreadPoolExecutor() as pool:
-        for case in [pool.submit(one_command_does_not_skip_for_a_group_that_moves), pool.submit(one_command_frees_a_crash_loop_and_its_repeat_does_nothing)]:
+        for case in [pool.submit(one_command_does_not_skip_for_a_group_that_moves),
+                     pool.submit(one_command_frees_a_crash_loop_and_its_repeat_does_nothing)]:
             case.result()
 
 
