@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -211,7 +212,7 @@ static enum pst_status sync_parent_dir(const struct file_ops *files, const char 
     return status;
 }
 
-enum pst_status file_replace(const struct file_ops *files, const char *path, struct str content)
+enum pst_status file_prepare_replacement(const struct file_ops *files, const char *path, struct str content)
 {
     enum pst_status status;
     char *temporary;
@@ -229,16 +230,34 @@ enum pst_status file_replace(const struct file_ops *files, const char *path, str
         status = pst_status_of_errno(errno);
     if (files->close(fd) != 0 && status == PST_OK)
         status = pst_status_of_errno(errno);
-    if (status == PST_OK && files->rename(temporary, path) != 0)
-        status = pst_status_of_errno(errno);
-    if (status == PST_OK)
-        status = sync_parent_dir(files, path);
-    else
+    if (status != PST_OK)
         files->unlink(temporary);
 
 done:
     free(temporary);
     return status;
+}
+
+enum pst_status file_rename_replacement(const struct file_ops *files, const char *path)
+{
+    char temporary[PATH_MAX];
+    enum pst_status status;
+
+    snprintf(temporary, sizeof temporary, "%s.tmp", path);
+    if (files->rename(temporary, path) == 0)
+        return PST_OK;
+    status = pst_status_of_errno(errno);
+    files->unlink(temporary);
+    return status;
+}
+
+enum pst_status file_replace(const struct file_ops *files, const char *path, struct str content)
+{
+    enum pst_status status = file_prepare_replacement(files, path, content);
+
+    if (status == PST_OK)
+        status = file_rename_replacement(files, path);
+    return status == PST_OK ? sync_parent_dir(files, path) : status;
 }
 
 static enum pst_status read_whole(int fd, char *to, size_t length, size_t *ret_length)

@@ -59,6 +59,12 @@ MUST_CHECK enum pst_status file_read_exactly(int fd, void *to, size_t length, of
 /* Replaces the file atomically, so that a crash leaves either the old or the new content: writes PATH.tmp,
  * syncs it, renames it and syncs the directory. */
 MUST_CHECK enum pst_status file_replace(const struct file_ops *files, const char *path, struct str content);
+/* The steps of file_replace before its sync of the folder. The first writes and syncs PATH.tmp, and the
+ * second renames that. Until the folder is synced, a power cut may leave the old file, but never a torn one.
+ */
+MUST_CHECK enum pst_status file_prepare_replacement(const struct file_ops *files, const char *path,
+                                                    struct str content);
+MUST_CHECK enum pst_status file_rename_replacement(const struct file_ops *files, const char *path);
 
 /* Syncs a directory, so that entries created, renamed or removed in it are durable. */
 MUST_CHECK enum pst_status file_sync_dir(const struct file_ops *files, const char *path);

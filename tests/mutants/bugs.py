@@ -410,7 +410,7 @@ JOURNAL_BUGS = {
     "nothing is replayed": (REPLAY, "status = restore_segments(&found, target, ret);", "status = PST_OK;"),
     "a round is not synced": ("broker/core/log/files/journal_file.c", "files->fdatasync(file->fd) == 0", "true"),
     "a checkpoint syncs nothing": (CHECKPOINT, ": log_flush(log);", ": PST_OK;"),
-    "a ticket's name is not synced": (FLUSHER, "log->dir_dirty || has_new_file", "log->dir_dirty"),
+    "a ticket's name is not synced": (FLUSHER, "sync->results[step] = sync_log_folder(log);", "{}"),
     "a round raises the recovery point": (FLUSHER, ROUND_END, ROUND_END + " log->recovery_point = point->end_offset;"),
     "a round acknowledges up to the present end": (FLUSHER, "take_waiters(log, point->end_offset)", "take_waiters(log, log->end_offset)"),
     "a round shows readers the present end": (FLUSHER, ROUND_END, "reveals = reveal_records(log, log->end_offset);"),
@@ -463,10 +463,16 @@ MODEL_OVERLAP_BUGS = {
         "isr_advance_high_watermark(&broker->replication, &broker->env, broker->log.end_offset,"),
     "a follower fetches before its round ends": ("if (readable_end(broker) < broker->log.end_offset)", "if (false)"),
 }
+CREATION_BUGS = {
+    "a replica's folder is not synced": ("broker/core/log/manager/log_loading.c", ".syncs_folders = manager->env.replicated", ".syncs_folders = false"),
+    "the first record's segment is not synced": (FLUSHER, "sync->results[step] = sync_segments(log, sync->end, false);", "{}"),
+    "the first record's folder is not synced": (FLUSHER, "sync->results[step] = sync_log_folder(log);", "{}"),
+}
 UNSYNCED_SIGNS = RECOVERY, "return log_flush_messages(&scan->log->config) == 1 &&", "return false &&"
 BUGS = {
     **{"rule: overlap: " + name: bug for name, bug in OVERLAP_BUGS.items()},
     **{"sim: overlap: " + name: Bug("tests/sim/test_replication.c", "tests/sim/model_broker.c", *change) for name, change in MODEL_OVERLAP_BUGS.items()},
+    **{"sim: creation: " + name: Bug("tests/sim/test_crash_creation.c", *change) for name, change in CREATION_BUGS.items()},
     **{"sim: journal: " + name: Bug(JOURNAL_CASES, *change) for name, change in JOURNAL_BUGS.items()},
     **{"sim: histories: journal: " + name: Bug(HISTORIES, *JOURNAL_BUGS[name]) for name in JOURNAL_HISTORY_BUGS},
     "sim: histories: journal: recovery reports a torn page as a loss": Bug(HISTORIES, *UNSYNCED_SIGNS),

@@ -13,7 +13,9 @@
 #include "broker/core/log/lost_end.h"
 #include "broker/core/log/writeback_queue.h"
 #include "common/minmax.h"
+#include "common/os/folder.h"
 #include "common/os/mail_batch.h"
+#include "common/os/parallel.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -30,6 +32,13 @@ static enum pst_status await_deletion(struct log *log)
         pthread_mutex_unlock(&log->files_lock);
     }
     return log_is_offline(log) ? PST_OFFLINE : PST_OK;
+}
+
+static enum pst_status sync_log_folder(const struct log *log)
+{
+    enum pst_status status = file_sync_dir(log->env.files, log->path);
+
+    return status == PST_OK || status == PST_NOMEM ? status : PST_IO;
 }
 
 /* Syncs the segments between the recovery point and `end`. A sync error is final (invariant 6). */
@@ -66,34 +75,86 @@ static enum pst_status sync_segments(struct log *log, int64_t end, bool sync_dir
     free(segments);
     if (status == PST_OK && skips_deleted)
         status = await_deletion(log);
-    if (status == PST_OK && (sync_dir || skips_deleted)) {
-        status = file_sync_dir(log->env.files, log->path);
-        if (status != PST_OK && status != PST_NOMEM)
-            status = PST_IO;
-    }
-    return status;
+    return status == PST_OK && (sync_dir || skips_deleted) ? sync_log_folder(log) : status;
 }
 
-enum pst_status log_save_epochs(struct log *log)
+/* Returns false if the file has all epochs. Otherwise the caller saves the text, or calls
+ * keep_epochs_unsaved. */
+static bool take_unsaved_epochs(struct log *log, struct buf *ret_text)
 {
-    enum pst_status status;
-    struct buf text;
     bool unsaved;
 
     pthread_mutex_lock(&log->state_lock);
     unsaved = log->epochs_unsaved;
     log->epochs_unsaved = false;
     if (unsaved)
-        epoch_cache_encode(log->epochs, &text);
+        epoch_cache_encode(log->epochs, ret_text);
     pthread_mutex_unlock(&log->state_lock);
-    if (!unsaved)
+    return unsaved;
+}
+
+static void keep_epochs_unsaved(struct log *log)
+{
+    pthread_mutex_lock(&log->state_lock);
+    log->epochs_unsaved = true;
+    pthread_mutex_unlock(&log->state_lock);
+}
+
+enum pst_status log_save_epochs(struct log *log)
+{
+    enum pst_status status;
+    struct buf text;
+
+    if (!take_unsaved_epochs(log, &text))
         return PST_OK;
     status = text_file_save(log->env.files, log->path, EPOCH_CACHE_FILE, &text);
-    if (status != PST_OK) {
-        pthread_mutex_lock(&log->state_lock);
-        log->epochs_unsaved = true;
-        pthread_mutex_unlock(&log->state_lock);
-    }
+    if (status != PST_OK)
+        keep_epochs_unsaved(log);
+    return status;
+}
+
+enum ticket_sync_step { SYNC_SEGMENTS, SYNC_FOLDER, SYNC_FIRST_EPOCHS, SYNC_STEP_COUNT };
+
+struct ticket_sync {
+    struct log *log;
+    int64_t end;
+    struct buf epochs;
+    enum pst_status results[SYNC_STEP_COUNT];
+};
+
+static void run_ticket_sync_step(void *arg, unsigned step)
+{
+    struct ticket_sync *sync = arg;
+    struct log *log = sync->log;
+
+    if (step == SYNC_SEGMENTS)
+        sync->results[step] = sync_segments(log, sync->end, false);
+    else if (step == SYNC_FOLDER)
+        sync->results[step] = sync_log_folder(log);
+    else
+        sync->results[step] = text_file_prepare(log->env.files, log->path, EPOCH_CACHE_FILE, &sync->epochs);
+}
+
+/* A producer waits for the sync that brings a ticket, so the segments and the folder are synced at the same
+ * time, and with them the log's first epoch file. That file's name needs no sync before the ticket goes,
+ * because recovery rebuilds a missing file from the batches. It could not tell that a file is outdated. */
+static enum pst_status sync_for_ticket(struct log *log, int64_t end)
+{
+    struct ticket_sync sync = {.log = log, .end = end};
+    bool has_first_epochs = text_file_find(log->path, EPOCH_CACHE_FILE) == PST_NOT_FOUND &&
+                            take_unsaved_epochs(log, &sync.epochs);
+    enum pst_status status;
+    char path[PATH_BYTES];
+
+    parallel_run(log->env.syncers, has_first_epochs ? SYNC_STEP_COUNT : SYNC_FIRST_EPOCHS,
+                 run_ticket_sync_step, &sync);
+    status = sync.results[SYNC_SEGMENTS];
+    if (status == PST_OK || sync.results[SYNC_FOLDER] == PST_IO) /* PST_NOMEM must not hide an error */
+        status = sync.results[SYNC_FOLDER];
+    if (has_first_epochs &&
+        (status != PST_OK || sync.results[SYNC_FIRST_EPOCHS] != PST_OK ||
+         file_rename_replacement(log->env.files, path_join(path, log->path, EPOCH_CACHE_FILE)) != PST_OK))
+        keep_epochs_unsaved(log); /* raise_recovery_point tries again, and reports an error */
     return status;
 }
 
@@ -114,7 +175,7 @@ static enum pst_status raise_recovery_point(struct log *log, int64_t end)
 }
 
 /* The caller holds sync_lock. */
-static enum pst_status sync_locked(struct log *log, int64_t end, bool has_new_file)
+static enum pst_status sync_locked(struct log *log, int64_t end, bool has_new_ticket)
 {
     enum pst_status status;
     int64_t began_us;
@@ -123,11 +184,11 @@ static enum pst_status sync_locked(struct log *log, int64_t end, bool has_new_fi
     if (log_is_offline(log))
         return PST_OFFLINE;
     pthread_mutex_lock(&log->flush_lock);
-    sync_dir = log->dir_dirty || has_new_file;
+    sync_dir = log->dir_dirty || has_new_ticket;
     log->dir_dirty = false;
     pthread_mutex_unlock(&log->flush_lock);
     began_us = clock_monotonic_us(log->env.clock);
-    status = sync_segments(log, end, sync_dir);
+    status = has_new_ticket ? sync_for_ticket(log, end) : sync_segments(log, end, sync_dir);
     if (log->dir != NULL)
         log_dir_note_sync(log->dir, clock_monotonic_us(log->env.clock) - began_us);
     if (status == PST_NOMEM) {

@@ -2,6 +2,7 @@
 
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/files/text_line.h"
+#include "common/os/folder.h"
 #include "common/os/logger.h"
 
 #include <stdlib.h>
@@ -105,11 +106,24 @@ enum pst_status partition_metadata_repair(const struct file_ops *files, const ch
     return status;
 }
 
-enum pst_status partition_metadata_save(const struct file_ops *files, const char *dir_path,
-                                        const struct uuid *topic_id)
+enum pst_status partition_metadata_create(const struct file_ops *files, const char *dir_path,
+                                          const struct uuid *topic_id)
 {
+    char path[PATH_BYTES];
+    enum pst_status status;
     struct buf text;
 
     encode_partition_metadata(topic_id, &text);
-    return text_file_save(files, dir_path, PARTITION_METADATA_FILE, &text);
+    status = text_file_prepare(files, dir_path, PARTITION_METADATA_FILE, &text);
+    return status == PST_OK
+               ? file_rename_replacement(files, path_join(path, dir_path, PARTITION_METADATA_FILE))
+               : status;
+}
+
+enum pst_status partition_metadata_save(const struct file_ops *files, const char *dir_path,
+                                        const struct uuid *topic_id)
+{
+    enum pst_status status = partition_metadata_create(files, dir_path, topic_id);
+
+    return status == PST_OK ? file_sync_dir(files, dir_path) : status;
 }

@@ -26,5 +26,8 @@ MUST_CHECK enum pst_status partition_metadata_repair(const struct file_ops *file
 /* Writes the file durably. */
 MUST_CHECK enum pst_status partition_metadata_save(const struct file_ops *files, const char *dir_path,
                                                    const struct uuid *topic_id);
+/* Writes the file, which a power cut may remove until the folder is synced, but never tears. */
+MUST_CHECK enum pst_status partition_metadata_create(const struct file_ops *files, const char *dir_path,
+                                                     const struct uuid *topic_id);
 
 #endif

@@ -53,6 +53,18 @@ enum pst_status text_file_save(const struct file_ops *files, const char *dir_pat
     return status;
 }
 
+enum pst_status text_file_prepare(const struct file_ops *files, const char *dir_path, const char *name,
+                                  struct buf *text)
+{
+    enum pst_status status = text->status;
+    char path[PATH_BYTES];
+
+    if (status == PST_OK)
+        status = file_prepare_replacement(files, path_join(path, dir_path, name), buf_view(text));
+    text_file_free(text);
+    return status;
+}
+
 enum pst_status text_file_save_at_start(const struct file_ops *files, const char *data_dir, const char *name,
                                         struct buf *text)
 {

@@ -18,6 +18,9 @@ MUST_CHECK enum pst_status text_file_load(const char *dir_path, const char *name
  * its status and writes nothing. Always frees `text`. */
 MUST_CHECK enum pst_status text_file_save(const struct file_ops *files, const char *dir_path,
                                           const char *name, struct buf *text);
+/* Like text_file_save, but only does file_prepare_replacement. */
+MUST_CHECK enum pst_status text_file_prepare(const struct file_ops *files, const char *dir_path,
+                                             const char *name, struct buf *text);
 /* Like text_file_save, for a file that a start writes into a data directory. It may use that directory's
  * reserve. */
 MUST_CHECK enum pst_status text_file_save_at_start(const struct file_ops *files, const char *data_dir,

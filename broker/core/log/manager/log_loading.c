@@ -50,6 +50,7 @@ struct load_job {
     enum pst_status status;
     char *text;
     struct load_job *next; /* in the list of jobs that run together */
+    char topic[];          /* after the start, the bytes of identity.topic */
 };
 
 static const char *folder_path(const struct log_manager *manager, unsigned dir, struct str topic,
@@ -737,10 +738,10 @@ static void judge_missing_folder(struct log_manager *manager, struct load_job *j
 }
 
 /* Returns NULL on failure, with the reason in wanted->status. */
-static struct load_job *plan_open(struct log_manager *manager, struct str topic, const struct uuid *topic_id,
-                                  const struct log_config *config, struct log_wanted *wanted)
+static struct load_job *plan_open(struct log_manager *manager, const struct topic_wanted *topic,
+                                  struct log_wanted *wanted)
 {
-    unsigned dir = choose_dir(manager, topic, wanted);
+    unsigned dir = choose_dir(manager, topic->name, wanted);
     struct load_job *job;
 
     wanted->text = NULL;
@@ -752,28 +753,35 @@ static struct load_job *plan_open(struct log_manager *manager, struct str topic,
     if (dir == manager->dir_count || log_dir_is_offline(manager->dirs[dir].dir))
         return NULL;
     wanted->status = PST_NOMEM;
-    job = calloc(1, sizeof *job);
+    job = calloc(1, sizeof *job + topic->name.length);
     if (job == NULL)
         return NULL;
-    *job = (struct load_job){.manager = manager,
-                             .wanted = wanted,
-                             .dir = dir,
-                             .identity = {.topic = topic, .partition = wanted->partition},
-                             .known = {.topic_id = *topic_id,
-                                       .directory = wanted->directory,
-                                       .leader_epoch = wanted->leader_epoch,
-                                       .is_only_replica = wanted->is_only_replica,
-                                       .config = *config}};
+    *job = (struct load_job){
+        .manager = manager,
+        .wanted = wanted,
+        .dir = dir,
+        .identity = {.topic = str_of_bytes(job->topic, topic->name.length), .partition = wanted->partition},
+        .known = {.topic_id = topic->id,
+                  .directory = wanted->directory,
+                  .leader_epoch = wanted->leader_epoch,
+                  .is_only_replica = wanted->is_only_replica,
+                  .config = topic->config}};
+    memcpy(job->topic, topic->name.at, topic->name.length);
     judge_missing_folder(manager, job);
     count_pending_log(manager, dir, 1);
     wanted->status = PST_AGAIN;
     return job;
 }
 
+static void check_folder_names(struct log_dir *dir, enum pst_status sync_status)
+{
+    if (sync_status != PST_OK)
+        log_dir_fail(dir, "syncing the directory of a new or deleted partition failed");
+}
+
 static void sync_folder_names(const struct log_manager *manager, struct log_dir *dir)
 {
-    if (file_sync_dir(manager->env.files, log_dir_path(dir)) != PST_OK)
-        log_dir_fail(dir, "syncing the directory of a new or deleted partition failed");
+    check_folder_names(dir, file_sync_dir(manager->env.files, log_dir_path(dir)));
 }
 
 void log_manager_sync_deletions(struct log_manager *manager)
@@ -804,30 +812,44 @@ static void keep_opened(struct log_manager *manager, struct load_job *opened)
     }
 }
 
-/* Creates the folders of the planned logs in one batch, if that pays. */
-static void create_directories(struct log_manager *manager, struct load_job *planned, unsigned count)
+/* Creates the folders of the planned logs, and returns the result of syncing their names. After PST_NOMEM
+ * that sync is still to be done.
+ *
+ * A replica may be away while its topic is deleted and created again, so its folder must name its topic
+ * before it has any record. A standalone broker sees every deletion. */
+static enum pst_status create_directories(struct log_manager *manager, struct load_job *planned,
+                                          unsigned count)
 {
-    struct partition_dir *dirs;
+    struct partition_dirs wanted = {.files = manager->env.files,
+                                    .syncers = manager->env.syncers,
+                                    .sync = partition_dirs_worth_batching(count) ? manager->settings.sync_all
+                                                                                 : NULL,
+                                    .root = log_dir_path(manager->dirs[planned->dir].dir),
+                                    .syncs_folders = manager->env.replicated,
+                                    .dirs = calloc(count, sizeof *wanted.dirs)};
+    enum pst_status status = PST_NOMEM;
     char path[PATH_MAX];
-    unsigned named = 0, i = 0;
 
-    if (manager->settings.sync_all == NULL || uuid_is_zero(&planned->known.topic_id) ||
-        !partition_dirs_worth_batching(count) || (dirs = calloc(count, sizeof *dirs)) == NULL)
-        return;
-    for (const struct load_job *job = planned; job != NULL; job = job->next) {
-        dirs[named].path =
+    for (const struct load_job *job = planned; job != NULL && wanted.dirs != NULL; job = job->next) {
+        struct partition_dir *dir = &wanted.dirs[wanted.count];
+
+        if (uuid_is_zero(&job->known.topic_id))
+            break;
+        dir->path =
             strdup(folder_path(manager, job->dir, job->identity.topic, job->identity.partition, path));
-        named += dirs[named].path != NULL;
+        dir->topic_id = job->known.topic_id;
+        if (dir->path == NULL)
+            break;
+        wanted.count++;
     }
-    if (named == count)
-        partition_dirs_create(manager->env.files, manager->settings.sync_all,
-                              log_dir_path(manager->dirs[planned->dir].dir), &planned->known.topic_id, dirs,
-                              count);
-    for (struct load_job *job = planned; job != NULL; job = job->next, i++) {
-        job->is_new = dirs[i].created;
-        free(dirs[i].path);
+    if (wanted.count == count)
+        status = partition_dirs_create(&wanted);
+    for (unsigned i = 0; i < wanted.count; i++, planned = planned->next) {
+        planned->is_new = wanted.dirs[i].created;
+        free(wanted.dirs[i].path);
     }
-    free(dirs);
+    free(wanted.dirs);
+    return status;
 }
 
 static void leave_unopened(struct load_job *job, enum pst_status status)
@@ -844,25 +866,29 @@ static void leave_unopened(struct load_job *job, enum pst_status status)
 static struct load_job *open_planned(struct log_manager *manager, struct load_job *planned)
 {
     struct load load = {.manager = manager, .jobs = planned};
-    enum pst_status status = log_manager_forget_topic_in(manager, planned->dir, planned->identity.topic);
+    struct log_dir *dir = manager->dirs[planned->dir].dir;
+    enum pst_status status = PST_OK;
+    bool lacks_name = false;
     struct load_job *job;
 
+    for (job = planned; job != NULL && status == PST_OK; job = job->next, load.count++)
+        status = log_manager_forget_topic_in(manager, job->dir, job->identity.topic);
     if (status != PST_OK) {
         for (job = planned; job != NULL; job = job->next)
             leave_unopened(job, status);
         return planned;
     }
-    for (job = planned; job != NULL; job = job->next)
-        load.count++;
-    create_directories(manager, planned, load.count);
+    status = create_directories(manager, planned, load.count);
     if (load.count == 1)
         open_step(&load, planned); /* rather than wait behind the workers' other jobs */
     else
         run_all(&load, open_step, OPENING_MAX, NULL);
-    for (job = planned; job != NULL && job->status != PST_OK;)
-        job = job->next;
-    if (job != NULL)
-        sync_folder_names(manager, manager->dirs[job->dir].dir);
+    for (job = planned; job != NULL; job = job->next) /* log_open may have created a folder itself */
+        lacks_name |= job->status == PST_OK && (status == PST_NOMEM || !job->is_new);
+    if (status != PST_NOMEM)
+        check_folder_names(dir, status);
+    if (lacks_name)
+        sync_folder_names(manager, dir);
     return planned;
 }
 
@@ -876,7 +902,6 @@ struct dir_creation {
     struct load_job *jobs;
     struct completion finished;
     _Atomic bool is_decided;
-    char topic[LOG_NAME_BYTES_MAX]; /* the jobs point to it */
 };
 
 /* The partitions are in another directory by now. If a folder stays, the next start takes it for a stray. */
@@ -947,7 +972,6 @@ static struct load_job *create_unless_hanging(struct log_manager *manager, struc
 {
     const struct manager_dir *dir = &manager->dirs[planned->dir];
     struct dir_creation *creation = malloc(sizeof *creation);
-    struct str topic = planned->identity.topic;
     struct load_job *opened;
 
     if (creation == NULL)
@@ -956,9 +980,6 @@ static struct load_job *create_unless_hanging(struct log_manager *manager, struc
                                       .manager = manager,
                                       .dir = planned->dir,
                                       .jobs = planned};
-    snprintf(creation->topic, sizeof creation->topic, "%.*s", STR_FORMAT(topic));
-    for (struct load_job *job = planned; job != NULL; job = job->next)
-        job->identity.topic = str_of(creation->topic);
     completion_init(&creation->finished);
     workers_submit(manager->env.syncers, &creation->job);
     /* The caller must not poll, because the disk watch takes a thread that runs for one that does
@@ -969,8 +990,6 @@ static struct load_job *create_unless_hanging(struct log_manager *manager, struc
         sem_wait(&manager->creation_news);
     }
     opened = creation->jobs;
-    for (struct load_job *job = opened; job != NULL; job = job->next)
-        job->identity.topic = topic;
     free(creation);
     return opened;
 }
@@ -1014,26 +1033,41 @@ static bool open_in_dir(struct log_manager *manager, struct load_job *planned)
     return true;
 }
 
-void log_manager_open(struct log_manager *manager, struct str topic, const struct uuid *topic_id,
-                      const struct log_config *config, struct log_wanted *wanted, unsigned count)
+/* Appends the jobs to a list that ends at `last`, and returns its new end. */
+static struct load_job **plan_topic_logs(struct log_manager *manager, const struct topic_wanted *topic,
+                                         struct load_job **last)
+{
+    for (unsigned i = 0; i < topic->count; i++) {
+        *last = topic->logs[i].status == PST_AGAIN ? plan_open(manager, topic, &topic->logs[i]) : NULL;
+        if (*last != NULL)
+            last = &(*last)->next;
+    }
+    return last;
+}
+
+void log_manager_open_topics(struct log_manager *manager, const struct topic_wanted *topics, unsigned count)
 {
     log_manager_begin(manager);
-    log_manager_forget_topic(manager, topic);
-    for (unsigned i = 0; i < count; i++)
-        wanted[i].status = PST_AGAIN;
+    for (const struct topic_wanted *topic = topics; topic < topics + count; topic++) {
+        log_manager_forget_topic(manager, topic->name);
+        for (unsigned i = 0; i < topic->count; i++)
+            topic->logs[i].status = PST_AGAIN;
+    }
     for (bool is_done = false; !is_done;) {
         struct load_job *planned = NULL;
         struct load_job **last = &planned;
 
-        for (unsigned i = 0; i < count; i++) {
-            *last = wanted[i].status == PST_AGAIN ? plan_open(manager, topic, topic_id, config, &wanted[i])
-                                                  : NULL;
-            if (*last != NULL)
-                last = &(*last)->next;
-        }
+        for (unsigned i = 0; i < count; i++)
+            last = plan_topic_logs(manager, &topics[i], last);
         for (is_done = true; planned != NULL;)
             is_done &= open_in_dir(manager, take_jobs_of_one_dir(&planned));
     }
+}
+
+void log_manager_open(struct log_manager *manager, struct str topic, const struct uuid *topic_id,
+                      const struct log_config *config, struct log_wanted *wanted, unsigned count)
+{
+    log_manager_open_topics(manager, &(struct topic_wanted){topic, *topic_id, *config, wanted, count}, 1);
 }
 
 enum log_loss log_manager_loss(struct log_manager *manager, struct str topic, int32_t partition)

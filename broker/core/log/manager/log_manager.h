@@ -163,6 +163,15 @@ struct log_wanted {
  * directory is online, and otherwise that of log_open. */
 void log_manager_open(struct log_manager *manager, struct str topic, const struct uuid *topic_id,
                       const struct log_config *config, struct log_wanted *wanted, unsigned count);
+struct topic_wanted {
+    struct str name;
+    struct uuid id;
+    struct log_config config;
+    struct log_wanted *logs;
+    unsigned count;
+};
+/* The same for several topics, which share the syncs. */
+void log_manager_open_topics(struct log_manager *manager, const struct topic_wanted *topics, unsigned count);
 /* Call it if the log's topic is deleted, but log_manager_delete has to wait. After a crash in between, the
  * next start then deletes the folder, provided that the metadata does not know it. Without the mark, as after
  * an error, it keeps the folder as a stray. Blocks. */

@@ -341,6 +341,25 @@ struct part_range {
     int32_t to;
 };
 
+static struct log_wanted describe_wanted_log(const struct replica_manager *replicas,
+                                             const struct metadata_partition *partition, bool is_new)
+{
+    return (struct log_wanted){.partition = partition->index,
+                               .leader_epoch = partition->leader_epoch,
+                               .directory = assigned_directory(replicas, partition),
+                               .is_new = is_new,
+                               .is_only_replica = partition->replica_count == 1,
+                               .has_existed = !replicas->serving,
+                               .may_be_elsewhere = partition->directories == NULL};
+}
+
+static bool lacks_log(const struct replica_manager *replicas, const struct metadata_topic *topic,
+                      const struct metadata_topic *before, int32_t index)
+{
+    return has_replica(replicas, topic->partitions[index]) && !had_replica(replicas, before, index) &&
+           log_manager_find(replicas->env->logs, metadata_topic_name(topic), index) == NULL;
+}
+
 /* Opens or creates the missing logs of the partitions that are new on this node. Logs any failure. */
 static void open_missing_logs(struct replica_manager *replicas, const struct metadata_topic *topic,
                               struct part_range range, const struct metadata_topic *before,
@@ -355,19 +374,10 @@ static void open_missing_logs(struct replica_manager *replicas, const struct met
         return;
     }
     for (int32_t i = range.from; i < range.to; i++) {
-        struct log_wanted *next = &wanted[count];
-
-        if (!has_replica(replicas, topic->partitions[i]) || had_replica(replicas, before, i) ||
-            log_manager_find(replicas->env->logs, name, i) != NULL)
+        if (!lacks_log(replicas, topic, before, i))
             continue;
-        *next = (struct log_wanted){.partition = i,
-                                    .leader_epoch = topic->partitions[i]->leader_epoch,
-                                    .directory = assigned_directory(replicas, topic->partitions[i]),
-                                    .is_new = new,
-                                    .is_only_replica = topic->partitions[i]->replica_count == 1,
-                                    .has_existed = !replicas->serving,
-                                    .may_be_elsewhere = topic->partitions[i]->directories == NULL};
-        if (!new &&may_be_offline(replicas, next))
+        wanted[count] = describe_wanted_log(replicas, topic->partitions[i], new);
+        if (!new &&may_be_offline(replicas, &wanted[count]))
             LOG_ERROR("partition.offline", "topic=%.*s partition=%d reason=\"a log directory is offline\"",
                       STR_FORMAT(name), i);
         else
@@ -536,6 +546,55 @@ static unsigned add_replicas(struct replica_manager *replicas, const struct meta
             all.to = first_end;
     }
     return add_range(replicas, image, topic, all, before);
+}
+
+/* Lists the logs of the first range that add_replicas will add. Returns false if the change adds none. */
+static bool list_added_logs(struct replica_manager *replicas, const struct metadata_image *image,
+                            const struct metadata_topic_change *change, struct topic_wanted *ret)
+{
+    const struct metadata_topic *topic = change->after;
+    struct part_range added = {.from = change->before == NULL ? 0 : change->before->partition_count,
+                               .to = topic->partition_count};
+    int32_t min_in_sync;
+
+    added = take_first_range(&added);
+    *ret = (struct topic_wanted){.name = metadata_topic_name(topic), .id = topic->id};
+    if (added.from >= added.to || kafka_remote_logs_are_used(replicas->env, image, ret->name))
+        return false;
+    ret->logs = calloc((size_t)(added.to - added.from), sizeof *ret->logs);
+    if (ret->logs == NULL)
+        return false;
+    resolve_topic(replicas, image, ret->name, &ret->config, &min_in_sync);
+    for (int32_t i = added.from; i < added.to; i++)
+        if (lacks_log(replicas, topic, change->before, i))
+            ret->logs[ret->count++] = describe_wanted_log(replicas, topic->partitions[i], true);
+    return true;
+}
+
+/* Lets the new logs of several topics share their syncs. This is only a shortcut: add_replicas opens those
+ * that are still missing, and reports the failures. A new log must not take the folder of one that is being
+ * deleted. */
+static void open_added_logs(struct replica_manager *replicas, const struct metadata_image *image,
+                            const struct metadata_delta *delta)
+{
+    struct topic_wanted *topics;
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < delta->topic_count; i++)
+        if (delta->topics[i].after == NULL)
+            return;
+    if (delta->topic_count < 2 || !list_is_empty(&replicas->dropped) ||
+        (topics = calloc(delta->topic_count, sizeof *topics)) == NULL)
+        return;
+    for (unsigned i = 0; i < delta->topic_count; i++)
+        count += list_added_logs(replicas, image, &delta->topics[i], &topics[count]);
+    log_manager_open_topics(replicas->env->logs, topics, count);
+    for (const struct topic_wanted *topic = topics; topic < topics + count; topic++) {
+        for (unsigned i = 0; i < topic->count; i++)
+            free(topic->logs[i].text);
+        free(topic->logs);
+    }
+    free(topics);
 }
 
 /* The state for opening the logs of all topics. */
@@ -934,6 +993,7 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
     bool has_deletion = false;
     unsigned added = 0;
 
+    open_added_logs(replicas, image, delta);
     for (unsigned i = 0; i < delta->topic_count; i++) {
         const struct metadata_topic_change *change = &delta->topics[i];
 
