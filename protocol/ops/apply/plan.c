@@ -156,6 +156,11 @@ static int compare_planned_changes(const void *left, const void *right)
     return apply_item_compare(a->item, b->item);
 }
 
+bool apply_changes_are_independent(const struct apply_change *a, const struct apply_change *b)
+{
+    return stage_of_change(a) == stage_of_change(b) && a->link_depth == b->link_depth;
+}
+
 bool apply_plan_make(const struct apply_items *wanted, const struct apply_items *found,
                      unsigned deleted_kinds, struct apply_plan *ret)
 {

@@ -33,6 +33,8 @@ MUST_CHECK bool apply_plan_make(const struct apply_items *wanted, const struct a
 /* Turns each change that replaces a topic's own value with one that keeps fewer records into a conflict. */
 void apply_plan_keep_records(struct apply_plan *plan,
                              bool (*keeps_fewer_records)(struct str key, struct str old, struct str value));
+/* Returns whether the safe order lets two changes of a plan be made at once. */
+bool apply_changes_are_independent(const struct apply_change *a, const struct apply_change *b);
 const char *apply_action_name(enum apply_action action);
 /* Appends the item and its values, such as "topic orders: partitions 3 -> 6".  Names are not escaped. */
 void apply_change_describe(const struct apply_change *change, struct buf *to);

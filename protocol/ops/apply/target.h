@@ -29,9 +29,10 @@ MUST_CHECK bool apply_target_read(struct apply_target *target, unsigned kinds,
                                   const struct apply_items *wanted, struct apply_items *ret);
 /* Asks whether the cluster would make the changes, and reports those that it refuses.  Changes nothing. */
 void apply_target_validate(struct apply_target *target, const struct apply_plan *plan);
-/* Makes and reports the changes in order, except for conflicts, and returns whether all have succeeded.  It
- * ends at a failed ACL or a missing response, adds no more partitions after a failure, and deletes no topic,
- * ACL or quota after any failure. */
+/* Makes and reports the changes in order, except for conflicts, and returns whether all have succeeded.
+ * Neighbors that do not depend on each other share a request.  It ends at a missing response, or after a
+ * request with a failed ACL.  After a request with any failure, it adds no more partitions, and deletes no
+ * topic, ACL or quota. */
 MUST_CHECK bool apply_target_change(struct apply_target *target, const struct apply_plan *plan);
 /* A filter that equals the file's may not be in force yet, if its change has failed.  Waits briefly for the
  * topics that both lists have, and returns false, with a text in `problem`, if a partition has not confirmed
