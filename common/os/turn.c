@@ -5,11 +5,7 @@
 #include <stdbool.h>
 
 static _Thread_local struct {
-    struct {
-        void (*fn)(void *arg);
-        void *arg;
-    } calls[TURN_CALLS_MAX];
-    unsigned count;
+    struct turn_calls calls;
     bool is_running;
 } turn_of_thread;
 
@@ -21,24 +17,38 @@ void turn_begin(void)
 
 void turn_defer(void (*fn)(void *arg), void *arg)
 {
-    unsigned count = turn_of_thread.count;
+    unsigned count = turn_of_thread.calls.count;
 
     if (!turn_of_thread.is_running || count == TURN_CALLS_MAX) {
         fn(arg);
         return;
     }
     for (unsigned i = 0; i < count; i++)
-        if (turn_of_thread.calls[i].fn == fn && turn_of_thread.calls[i].arg == arg)
+        if (turn_of_thread.calls.at[i].fn == fn && turn_of_thread.calls.at[i].arg == arg)
             return;
-    turn_of_thread.calls[count].fn = fn;
-    turn_of_thread.calls[count].arg = arg;
-    turn_of_thread.count++;
+    turn_of_thread.calls.at[count].fn = fn;
+    turn_of_thread.calls.at[count].arg = arg;
+    turn_of_thread.calls.count++;
 }
 
 void turn_finish(void)
 {
     turn_of_thread.is_running = false;
-    for (unsigned i = 0; i < turn_of_thread.count; i++)
-        turn_of_thread.calls[i].fn(turn_of_thread.calls[i].arg);
-    turn_of_thread.count = 0;
+    for (unsigned i = 0; i < turn_of_thread.calls.count; i++)
+        turn_of_thread.calls.at[i].fn(turn_of_thread.calls.at[i].arg);
+    turn_of_thread.calls.count = 0;
+}
+
+void turn_suspend(struct turn_calls *ret)
+{
+    *ret = turn_of_thread.calls;
+    turn_of_thread.calls.count = 0;
+    turn_of_thread.is_running = false;
+}
+
+void turn_resume(struct turn_calls *calls)
+{
+    turn_begin();
+    turn_of_thread.calls = *calls;
+    calls->count = 0;
 }

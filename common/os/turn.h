@@ -7,6 +7,14 @@
 
 #define TURN_CALLS_MAX 16u /* further calls are made at once */
 
+struct turn_calls { /* private; zeroed, it is empty */
+    struct {
+        void (*fn)(void *arg);
+        void *arg;
+    } at[TURN_CALLS_MAX];
+    unsigned count;
+};
+
 /* Turns do not nest. */
 void turn_begin(void);
 /* Calls fn(arg) at the end of this thread's turn, and only once, however often it is deferred. Outside a turn
@@ -14,5 +22,10 @@ void turn_begin(void);
 void turn_defer(void (*fn)(void *arg), void *arg);
 /* Makes the deferred calls, in order. */
 void turn_finish(void);
+
+/* Ends this thread's turn without making its calls. Some thread must go on with turn_resume. */
+void turn_suspend(struct turn_calls *ret);
+/* Begins a turn with these calls deferred, and empties `calls`. */
+void turn_resume(struct turn_calls *calls);
 
 #endif

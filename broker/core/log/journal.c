@@ -127,7 +127,8 @@ bool journal_may_keep_thread(const struct journal *journal)
 
 bool journal_has_work(const struct journal *journal)
 {
-    return !list_is_empty(&journal->queue) || (journal->is_due && !journal->is_stopped);
+    return (!list_is_empty(&journal->queue) && (journal->has_ended_turn || journal->client_batches > 0)) ||
+           (journal->is_due && !journal->is_stopped);
 }
 
 int64_t journal_wait_us(const struct journal *journal)
@@ -143,6 +144,7 @@ static void wake_writer(void *arg)
     bool wakes;
 
     pthread_mutex_lock(&journal->lock);
+    journal->has_ended_turn = !list_is_empty(&journal->queue);
     state = journal->writer_state;
     wakes = state == WRITER_IDLE ? journal_has_work(journal)
                                  : state == WRITER_GATHERING && journal_wait_us(journal) == 0;

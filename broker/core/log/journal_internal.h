@@ -38,6 +38,8 @@ struct journal {
     enum old_file_state old_state;
     int64_t due_us; /* monotonic; when the files are next switched or erased; 0: they hold no records */
     bool is_due;    /* that time has passed, and the writer has yet to act */
+    /* The turn that has queued a log is over. Until then, the broker's own batches start no round. */
+    bool has_ended_turn;
     enum writer_state writer_state;
     pthread_cond_t gathered; /* signalled when WRITER_GATHERING ends early */
     struct round_pace pace;

@@ -348,6 +348,7 @@ static bool run_writer_step(struct journal *journal, bool may_wait)
     list_move_all(&logs, &journal->queue);
     outcome.taken = atomic_exchange(&journal->client_batches, 0);
     journal->has_own_batch = false;
+    journal->has_ended_turn = false;
     is_stopped = journal->is_stopped;
     is_due = journal->is_due && !is_stopped;
     journal->is_due = false;

@@ -7,6 +7,7 @@
 #include "broker/core/txn/markers.h"
 #include "broker/core/txn/requests.h"
 #include "common/os/logger.h"
+#include "common/os/turn.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
@@ -37,6 +38,8 @@ struct pending_marker {
     struct remote_marker remote;
     struct pending_ack ack;
     struct partition *partition; /* a reference, held until the ack finishes */
+    struct pending_marker *next; /* in router->offsets_markers */
+    struct turn_calls syncs;     /* of the other markers, until the group coordinator has written this one */
     char names[];                /* the transactional id and the topic name */
 };
 
@@ -89,9 +92,25 @@ static void finish_pending_marker(struct pending_marker *pending, enum kafka_err
 }
 
 /* Runs on the group coordinator's thread. */
+static void write_offsets_marker_in_turn(struct shard *shard, struct shard_request *request)
+{
+    struct pending_marker *pending = CONTAINER_OF(request, struct pending_marker, request);
+
+    turn_resume(&pending->syncs);
+    pending->router->write_offsets_marker(shard, request);
+    turn_finish();
+}
+
+/* Runs on the group coordinator's thread, or on the transaction coordinator's if the former refuses. */
 static void offsets_marked(struct shard_request *request, enum kafka_error error)
 {
-    finish_pending_marker(CONTAINER_OF(request, struct pending_marker, request), error);
+    struct pending_marker *pending = CONTAINER_OF(request, struct pending_marker, request);
+
+    if (pending->syncs.count > 0) { /* the request has not run */
+        turn_resume(&pending->syncs);
+        turn_finish();
+    }
+    finish_pending_marker(pending, error);
 }
 
 /* Runs on the peers' thread. */
@@ -111,13 +130,11 @@ static void on_remote_marker_done(struct remote_marker *remote, enum kafka_error
 
 static enum txn_marking mark_offsets(struct pending_marker *pending)
 {
-    pending->request = (struct shard_request){.run = pending->router->write_offsets_marker,
-                                              .body = &pending->marked.marker,
-                                              .sent = offsets_marked};
-    if (coordinator_submit(pending->router->groups, pending->marked.index, &pending->request) == KAFKA_NONE)
-        return TXN_MARK_PENDING;
-    free(pending);
-    return TXN_MARK_FAILED;
+    pending->request = (struct shard_request){
+        .run = write_offsets_marker_in_turn, .body = &pending->marked.marker, .sent = offsets_marked};
+    pending->next = pending->router->offsets_markers;
+    pending->router->offsets_markers = pending;
+    return TXN_MARK_PENDING;
 }
 
 static enum txn_marking mark_elsewhere(struct pending_marker *pending, int32_t leader)
@@ -216,6 +233,10 @@ static enum txn_marking write_txn_marker(void *arg, struct shard *shard, struct 
     if (leader == router->node_id &&
         partition_table_find(router->partition_table, topic, index, &partition) != PST_OK)
         return in_cluster(router->peers) ? TXN_MARK_FAILED : TXN_MARKED;
+    if (partition != NULL && marker->sync != MARKER_SYNC_ONLY && !router->is_in_turn) {
+        turn_begin();
+        router->is_in_turn = true;
+    }
     if (partition != NULL &&
         (marker->sync == MARKER_SYNC_ONLY || !str_equal_text(topic, router->groups_topic))) {
         marking = mark_here(router, shard, partition, txn_id, marker);
@@ -228,10 +249,30 @@ static enum txn_marking write_txn_marker(void *arg, struct shard *shard, struct 
     return marking;
 }
 
+/* The markers on this broker are written in one turn, so that they share a round of the journal. The group
+ * coordinator ends that turn if it has a marker to write. Should it hang, the journal's tick starts the
+ * round. */
 static void flush_markers(void *arg)
 {
     struct marker_router *router = arg;
+    struct turn_calls syncs = {.count = 0};
 
+    if (router->offsets_markers != NULL)
+        turn_suspend(&syncs);
+    else if (router->is_in_turn)
+        turn_finish();
+    router->is_in_turn = false;
+    while (router->offsets_markers != NULL) {
+        struct pending_marker *pending = router->offsets_markers;
+        enum kafka_error error;
+
+        router->offsets_markers = pending->next;
+        if (pending->next == NULL)
+            pending->syncs = syncs;
+        error = coordinator_submit(router->groups, pending->marked.index, &pending->request);
+        if (error != KAFKA_NONE)
+            offsets_marked(&pending->request, error);
+    }
     marker_sender_send(&router->sender);
 }
 

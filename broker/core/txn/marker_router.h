@@ -32,6 +32,9 @@ struct marker_router { /* all pointers are borrowed */
     void (*write_offsets_marker)(struct shard *shard, struct shard_request *request);
     struct txn_context context; /* marker_router_init sets this field and the next */
     struct marker_sender sender;
+    /* Private, and zero at first. They hold the local markers' state until the context's flush_markers. */
+    bool is_in_turn;
+    struct pending_marker *offsets_markers;
 };
 
 /* In a cluster, also prefetches producer ids, so that some are available while the controllers are down. */

@@ -7,7 +7,10 @@
  * The struct file_ops call with that name (* for any), on a file whose path contains the shell pattern
  * PATH, or one of several patterns that | separates, succeeds PASS times and then fails with ERROR (EIO,
  * ENOSPC, ...). If ERROR is KILL, the daemon kills itself there. If it is HOLD, the call waits for another
- * command. An empty line clears the fault. */
+ * command. An empty line clears the fault.
+ *
+ * If $PENSTOCK_SYNC_GATE names a Unix socket that accepts connections, each sync first sends "THREAD PATH"
+ * there, and waits until the test closes the connection. */
 #include "common/bug.h"
 #include "common/os/file_ops.h"
 
@@ -18,7 +21,10 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #define ORDER_BYTES 4096
@@ -109,18 +115,41 @@ static int fault(const char *operation, const char *path)
     return errno;
 }
 
-static int fault_of(const char *operation, int fd)
+static const char *path_of_descriptor(int fd, char to[static 1024])
 {
     char link[64];
-    char path[1024];
     ssize_t length;
 
-    if (order == NULL || order[0] == '\0')
-        return fault(operation, "");
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    length = readlink(link, path, sizeof path - 1);
-    path[length < 0 ? 0 : length] = '\0';
-    return fault(operation, path);
+    length = readlink(link, to, 1023);
+    to[length < 0 ? 0 : length] = '\0';
+    return to;
+}
+
+static int fault_of(const char *operation, int fd)
+{
+    char path[1024];
+
+    return fault(operation, order == NULL || order[0] == '\0' ? "" : path_of_descriptor(fd, path));
+}
+
+/* The name is in the abstract namespace, because the path of a temporary directory may be too long. */
+static void pass_sync_gate(int fd)
+{
+    const char *name = getenv("PENSTOCK_SYNC_GATE");
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    int gate = name == NULL ? -1 : socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    char path[1024];
+
+    if (gate < 0)
+        return;
+    snprintf(address.sun_path + 1, sizeof address.sun_path - 1, "%s", name);
+    if (connect(gate, (struct sockaddr *)&address,
+                (socklen_t)(sizeof address.sun_family + 1 + strlen(name))) == 0 &&
+        dprintf(gate, "%d %s\n", (int)gettid(), path_of_descriptor(fd, path)) > 0)
+        while (read(gate, path, 1) < 0 && errno == EINTR)
+            continue;
+    close(gate);
 }
 
 static int faulty_open(const char *path, int flags, mode_t mode)
@@ -150,11 +179,13 @@ static int faulty_ftruncate(int fd, off_t length)
 
 static int faulty_fdatasync(int fd)
 {
+    pass_sync_gate(fd);
     return fault_of("fdatasync", fd) != 0 ? -1 : posix_files.fdatasync(fd);
 }
 
 static int faulty_fsync(int fd)
 {
+    pass_sync_gate(fd);
     return fault_of("fsync", fd) != 0 ? -1 : posix_files.fsync(fd);
 }
 

@@ -5,6 +5,7 @@
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/txn/add_partitions.h"
+#include "common/os/turn.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch.h"
 
@@ -173,8 +174,11 @@ static void produce_verified(struct add_partitions_call *txn_request, enum kafka
     const struct produce_delayed *others = produce->delayed;
 
     take_verified(produce, &txn_request->wanted, error);
-    if (!txn_request->is_remote)
+    if (!txn_request->is_remote && produce->delayed != others) {
+        turn_begin(); /* the partitions share a round of the journal */
         produce_append_delayed(produce, others);
+        turn_finish();
+    }
     produce_continue(produce);
 }
 
