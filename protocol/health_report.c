@@ -186,6 +186,9 @@ static const struct {
     [CHECK_DELIVERY_BLOCKED] = {"delivery_blocked", HEALTH_LEVEL_AT_RISK, NULL, NULL,
                                 "the records of a filtered topic or a delay topic wait: penstock cluster "
                                 "status names the topic and the cause"},
+    [CHECK_TXN_OPEN] = {"open_transaction", HEALTH_LEVEL_AT_RISK, "partition has", "partitions have",
+                        "jobs or records that wait behind a long transaction: penstock cluster status names "
+                        "it, and the command that ends it"},
     [CHECK_DRAINED] = {"drained", HEALTH_LEVEL_AT_RISK, "broker gets", "brokers get",
                        "no new partitions after a drain: finish with `penstock cluster remove`, or go back "
                        "with `penstock cluster drain ID --undo --execute`"},

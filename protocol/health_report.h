@@ -70,6 +70,7 @@ enum health_check {
     CHECK_TOPIC_CLOSED,
     CHECK_QUEUE_AT_LIMIT,
     CHECK_DELIVERY_BLOCKED,
+    CHECK_TXN_OPEN,
     CHECK_DRAINED,
     CHECK_OPEN_FILES_HIGH,
     CHECK_DISK_LIMIT_EXCEEDED,
@@ -102,6 +103,7 @@ struct health_report {
 
 #define HEALTH_TEXT_BYTES      320
 #define HEALTH_SILENCE_MS      10000                /* a controller that is silent this long is down */
+#define TXN_LONG_MS            10000                /* an ordinary transaction ends sooner */
 #define DISK_RESERVE_DEFAULT   (INT64_C(100) << 20) /* penstock.log.dirs.reserve.bytes */
 
 #define CLEANUP_PAUSED_KEY     "penstock.log.cleanup.paused"

@@ -33,6 +33,14 @@ int64_t consumer_share_lag(struct consumer_offsets offsets, int64_t reported_lag
 /* Returns at most how many records were deleted before the group had read them. */
 int64_t consumer_missed(struct consumer_offsets offsets);
 
+#define MARKERS_SKIPPED_MAX 16 /* transaction markers in a row */
+
+/* The first record that a group has not read. */
+struct next_record {
+    int64_t offset; /* the first one after the markers; the end if only markers follow */
+    int64_t age_ms; /* by its timestamp; -1 if that is unknown, or there is no record */
+};
+
 /* The sum over several partitions.  Start with LAG_TOTAL_INIT. */
 struct lag_total {
     int64_t records;     /* lag of the partitions with a commit; -1: none of them is known */

@@ -26,6 +26,7 @@ message ListOffsetsRequest request 2 0-11 flexible 6+ {
     WantsGaps bool 6+ tag 1009 ignorable # asks for the gaps from FindFrom on (protocol/groups/offset_gaps.h)
     WantsKeys bool 6+ tag 1010 ignorable # asks for HasKeys
     KeepsJobs bool 6+ tag 1011 ignorable # from a broker that has reset these partitions of queues (broker/core/api/group/queue_reset.h)
+    WantsUnread bool 6+ tag 1020 ignorable # asks for the first record from FindFrom on; a partition may be named repeatedly
     WantsUnfinished bool 6+ tag 1030 ignorable # with WantsBacklog and one partition, asks for the ranges from FindFrom on
 }
 
@@ -86,6 +87,15 @@ message ListOffsetsResponse response 2 0-11 flexible 6+ {
                 DueMs int64 6+ # when the lock or the back-off ends; -1: there is neither
                 Reason bytes 6+ # of the last failed delivery
             }
+            # For WantsUnread: struct next_record of protocol/groups/consumer_lag.h; -1: unknown.
+            UnreadOffset int64 6+ tag 1040 default -1 ignorable
+            UnreadAgeMs int64 6+ tag 1041 default -1 ignorable
+            # For WantsGaps, WantsBacklog and WantsDelivery, if a transaction holds records back (protocol/ops/transactions/holder.h).
+            StableOffset int64 6+ tag 1042 default -1 ignorable # -1: nothing is held
+            Held int64 6+ tag 1043 ignorable # the records from StableOffset on; not for WantsGaps
+            HolderProducerId int64 6+ tag 1044 default -1 ignorable # of the oldest open transaction; -1: unknown
+            HolderOpenMs int64 6+ tag 1045 ignorable # since this broker has noticed it
+            HasHangingTxn bool 6+ tag 1046 ignorable
         }
     }
 }

@@ -44,6 +44,11 @@ enum partition_fault {
     PARTITION_HAS_GAPS = 4,   /* records are missing before the end, so the log must be copied again */
 };
 
+enum txn_trouble {
+    TXN_HANGS = 1,        /* the broker cannot end an open transaction */
+    TXN_HOLDS_OTHERS = 2, /* one has been open for TXN_LONG_MS, and other producers' records wait behind it */
+};
+
 struct partition {
     const struct partition_env *env;
     _Atomic unsigned references;
@@ -58,7 +63,7 @@ struct partition {
     _Atomic bool deleted;             /* set before the log is deleted */
     _Atomic uint8_t throttled;        /* one bit per enum throttled_side; written by the control thread */
     _Atomic bool has_append_check;    /* see request/hooks.h; written by the control thread */
-    _Atomic bool has_hanging_txn;     /* see broker/core/server/txn/txn_watch.h */
+    _Atomic uint8_t txn_troubles;     /* enum txn_trouble; written by broker/core/server/txn/txn_watch.h */
     _Atomic uint8_t faults;           /* enum partition_fault */
     _Atomic bool is_withdrawn;        /* the controller will not elect it; written by the control thread */
     _Atomic bool lacks_room;          /* the last records from the leader did not fit on the disk */

@@ -4,6 +4,7 @@
 #include "broker/core/log/files/log_dir.h"
 #include "broker/core/log/files/set_aside.h"
 #include "broker/core/log/lost_end.h"
+#include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_table.h"
 
 struct problem_search {
@@ -42,7 +43,9 @@ static void find_replica_problems(struct partition *partition, void *arg)
 {
     const struct problem_search *search = arg;
     bool is_damaged = (atomic_load(&partition->faults) & (PARTITION_DAMAGED | PARTITION_HAS_GAPS)) != 0;
+    unsigned txn_troubles = atomic_load(&partition->txn_troubles);
     bool is_online = false;
+    struct log_offsets offsets;
     unsigned pin;
     struct log *log = partition_pin_any_log(partition, &pin);
 
@@ -51,8 +54,11 @@ static void find_replica_problems(struct partition *partition, void *arg)
         is_damaged = is_damaged || log_has_damage(log);
         partition_unpin_log(partition, pin);
     }
-    if (atomic_load(&partition->has_hanging_txn))
+    if ((txn_troubles & TXN_HANGS) != 0)
         note_replica_problem(search, partition, CHECK_TXN_HANGING);
+    else if (txn_troubles != 0 && partition_offsets(partition, &offsets) &&
+             offsets.last_stable < offsets.high_watermark) /* the watch notices an end only seconds later */
+        note_replica_problem(search, partition, CHECK_TXN_OPEN);
     if (is_damaged)
         note_replica_problem(search, partition, CHECK_DAMAGED);
     if (!is_online && partition_leader(partition) == search->node_id)

@@ -158,17 +158,11 @@ void share_backlog_submit(struct shares *shares, struct backlog_call *call)
 
 /* ---- the log ---- */
 
-struct header_scan {
-    int64_t records;      /* offsets that are not known to be hidden */
-    int64_t timestamp_ms; /* of the first batch with records; -1: none was found */
-};
-
-static struct header_scan scan_backlog(struct partition *source, int64_t from, int64_t end,
-                                       bool stops_at_first)
+static struct header_scan scan_backlog(struct partition *source, enum partition_view view, int64_t from,
+                                       int64_t end, bool stops_at_first)
 {
-    struct batch_reader reader =
-        BATCH_READER(.partition = source, .view = VIEW_LAST_STABLE, .shows_expired = true, .may_block = true,
-                     .reads_headers = true, .offset = from);
+    struct batch_reader reader = BATCH_READER(.partition = source, .view = view, .shows_expired = true,
+                                              .may_block = true, .reads_headers = true, .offset = from);
     struct header_scan scan = {.records = 0, .timestamp_ms = -1};
     unsigned slices = 0;
 
@@ -181,8 +175,11 @@ static struct header_scan scan_backlog(struct partition *source, int64_t from, i
             break;
         if (batch_reader_next(&reader) != PST_OK)
             break;
-        if (!reader.is_hidden && scan.records == 0)
+        if (!reader.is_hidden && scan.records == 0) {
             scan.timestamp_ms = reader.batch.max_timestamp_ms;
+            scan.producer_id = reader.batch.producer_id;
+        }
+        scan.has_other_producer |= !reader.is_hidden && reader.batch.producer_id != scan.producer_id;
         if (!reader.is_hidden)
             scan.records += reader.batch.last_offset + 1 - max_i64(from, reader.batch.base_offset);
         from = reader.batch.last_offset + 1;
@@ -193,10 +190,20 @@ static struct header_scan scan_backlog(struct partition *source, int64_t from, i
     return scan;
 }
 
+struct header_scan scan_held_records(struct partition *source, int64_t from)
+{
+    struct log_offsets offsets;
+
+    if (!partition_offsets(source, &offsets))
+        return (struct header_scan){.timestamp_ms = -1};
+    return scan_backlog(source, VIEW_HIGH_WATERMARK, max_i64(from, offsets.last_stable),
+                        offsets.high_watermark, false);
+}
+
 void share_backlog_add_log(struct share_backlog *backlog, int64_t now_ms)
 {
     struct log_offsets offsets;
-    struct header_scan scan;
+    struct header_scan scan, held;
 
     if (backlog->error != KAFKA_NONE)
         return;
@@ -204,11 +211,17 @@ void share_backlog_add_log(struct share_backlog *backlog, int64_t now_ms)
         backlog->error = KAFKA_OFFSET_NOT_AVAILABLE;
         return;
     }
-    scan = scan_backlog(backlog->source, max_i64(backlog->unseen, offsets.start), offsets.last_stable, false);
+    scan = scan_backlog(backlog->source, VIEW_LAST_STABLE, max_i64(backlog->unseen, offsets.start),
+                        offsets.last_stable, false);
     backlog->ready += scan.records;
     if (backlog->oldest < backlog->unseen)
-        scan =
-            scan_backlog(backlog->source, max_i64(backlog->oldest, offsets.start), offsets.last_stable, true);
-    if (backlog->ready + backlog->acquired + backlog->delayed > 0)
+        scan = scan_backlog(backlog->source, VIEW_LAST_STABLE, max_i64(backlog->oldest, offsets.start),
+                            offsets.last_stable, true);
+    held = scan_backlog(backlog->source, VIEW_HIGH_WATERMARK, max_i64(backlog->unseen, offsets.last_stable),
+                        offsets.high_watermark, false);
+    backlog->held = held.records;
+    if (backlog->ready + backlog->acquired + backlog->delayed == 0)
+        scan = held;
+    if (backlog->ready + backlog->acquired + backlog->delayed + backlog->held > 0)
         backlog->oldest_age_ms = scan.timestamp_ms < 0 ? -1 : max_i64(now_ms - scan.timestamp_ms, 0);
 }

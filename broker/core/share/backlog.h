@@ -26,6 +26,7 @@ struct share_backlog {
     int64_t acquired;
     int64_t delayed;
     int64_t archiving;
+    int64_t held;          /* in or behind an open transaction */
     int64_t oldest_age_ms; /* 0: there is no record; -1: unknown */
 
     /* out; valid after the first step */
@@ -55,8 +56,19 @@ struct backlog_call {
 /* The first step counts the in-flight records. It loads share partitions as a fetch does, so it needs no
  * member. A group that has no state yet has the whole log before it. Thread: any. */
 void share_backlog_submit(struct shares *shares, struct backlog_call *call);
-/* The second step adds the committed records after them. It reads a bounded number of batch headers; further
+/* The second step adds the records after them. It reads a bounded number of batch headers; further
  * on, markers and aborted records count as ready. `now_ms` is the wall clock. Thread: any that may block. */
 void share_backlog_add_log(struct share_backlog *backlog, int64_t now_ms);
+
+struct header_scan {
+    int64_t records; /* offsets that are not known to be hidden */
+    /* Of the first batch with records; the timestamp is -1 if none was found. */
+    int64_t timestamp_ms, producer_id;
+    bool has_other_producer; /* a later batch that was read */
+};
+
+/* Counts in the same way the records from `from` on that are in or behind an open transaction. Those of
+ * aborted transactions count too. Thread: any that may block. */
+struct header_scan scan_held_records(struct partition *source, int64_t from);
 
 #endif

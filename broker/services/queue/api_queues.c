@@ -108,6 +108,7 @@ static void respond_with_queue(struct queue_admin_call *admin, int http_status)
     }
     admin->sender.timeout_ms = STATUS_MS;
     queue_status_read(&admin->sender.base, &call->values[0], 1, &status);
+    queue_status_name_holders(&admin->sender.base, call->arena, &status, 1);
     put_queue_object(admin, call->values[0], &found, &status);
     http_respond(call, http_status, API_JSON);
 }
@@ -160,6 +161,7 @@ static void show_queue_page(struct queue_admin_call *admin)
     }
     admin->sender.timeout_ms = STATUS_MS;
     queue_status_read(&admin->sender.base, names, list.page_count, statuses);
+    queue_status_name_holders(&admin->sender.base, call->arena, statuses, list.page_count);
     api_list_open(call, &list);
     json_open(&call->response_body, "queues", '[');
     for (size_t i = 0; i < list.page_count; i++) {

@@ -7,6 +7,8 @@
 #include "client/cli/cluster/layout.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
+#include "client/cli/ops/cli_holder.h"
+#include "client/cli/ops/cli_sender.h"
 #include "common/os/when.h"
 #include "protocol/error_codes.h"
 
@@ -32,6 +34,9 @@ struct cluster_state {
     struct cluster_health health;
     struct differing_broker *differing;
     size_t differing_count;
+    struct txn_holder holders[2 * HOLDERS_OF_HEALTH_MAX];
+    int32_t holder_leaders[2 * HOLDERS_OF_HEALTH_MAX];
+    size_t holder_count;
     struct broker_difference unchecked; /* the first comparison of settings that could not be made */
 };
 
@@ -405,6 +410,27 @@ static void print_damaged_replicas(const struct cluster_state *status)
         printf("  and %zu more\n", count - NAMED_MAX);
 }
 
+static void print_holders(const struct cluster_state *status)
+{
+    for (size_t i = 0; i < status->holder_count; i++) {
+        const struct txn_holder *holder = &status->holders[i];
+        struct buf *json;
+
+        if (!status->cli->json) {
+            cli_print_holder(status->cli, stdout, holder,
+                             "broker %" PRId32 "  ATTENTION  records are held by ",
+                             status->holder_leaders[i]);
+            continue;
+        }
+        json = json_line_begin();
+        json_put_number(json, "node", status->holder_leaders[i]);
+        json_put_text(json, "state",
+                      str_of(health_check_name(holder->is_hanging ? CHECK_TXN_HANGING : CHECK_TXN_OPEN)));
+        holder_put(holder, json);
+        json_line_end(stdout);
+    }
+}
+
 /* Leaves out the internal topics, as the console and the JSON API do. */
 static void print_topic_counts(const struct pst_topics *topics, const char *verdict)
 {
@@ -457,6 +483,7 @@ static int print_cluster_status(struct cluster_state *status)
     print_controllers(status);
     print_broker_summaries(status);
     print_node_problems(status);
+    print_holders(status);
     cluster_health_each_disk(&status->health, print_disk_problem, cli);
     print_damaged_replicas(status);
     cluster_print_losses(cli, &status->health);
@@ -488,6 +515,15 @@ static void describe_controllers(struct cluster_state *status)
     }
 }
 
+static void find_holders(struct cluster_state *status, struct arena *arena, enum health_check check)
+{
+    struct cli_sender sender = cli_sender_of(status->cli, SETTINGS_MS);
+    size_t count = status->holder_count;
+
+    status->holder_count += holders_of_health(&sender.base, arena, &status->health, check,
+                                              &status->holders[count], &status->holder_leaders[count]);
+}
+
 /* Returns false after printing an error. */
 static bool gather_cluster_status(struct cluster_state *status, struct arena *arena)
 {
@@ -509,6 +545,8 @@ static bool gather_cluster_status(struct cluster_state *status, struct arena *ar
     needs = health_ask_needs(&status->health, cli, status->topics, arena);
     if (needs == NULL)
         return false;
+    find_holders(status, arena, CHECK_TXN_HANGING);
+    find_holders(status, arena, CHECK_TXN_OPEN);
     /* This comes last: without a quorum, it holds up all later requests on its connection. */
     describe_controllers(status);
     health_add_topics(&status->health, status->topics, status->reassignments, needs);

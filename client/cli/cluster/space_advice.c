@@ -91,7 +91,7 @@ static bool queue_needs_purge(const struct cli *cli, const char *queue)
     arena_free(client.arena);
     queue_status_read(&sender.base, &name, 1, &status);
     return deletes_finished ? status.ready > 0 || status.oldest_age_ms > 0
-                            : stored > 0 && status.ready > stored / 2;
+                            : stored > 0 && status.ready + status.held > stored / 2;
 }
 
 /* ---- printing ---- */

@@ -8,6 +8,12 @@
 #define LINE_BYTES_MAX (SIZE_MAX / 4)
 
 static struct buf line;
+static int64_t line_stamp_ms; /* 0: none */
+
+void json_lines_stamp(int64_t unix_ms)
+{
+    line_stamp_ms = unix_ms;
+}
 
 struct buf *json_line_begin(void)
 {
@@ -15,6 +21,8 @@ struct buf *json_line_begin(void)
         buf_init(&line, LINE_BYTES_MAX);
     buf_reset(&line);
     json_open(&line, NULL, '{');
+    if (line_stamp_ms != 0)
+        json_put_number(&line, "time_ms", line_stamp_ms);
     return &line;
 }
 

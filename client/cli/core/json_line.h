@@ -12,6 +12,8 @@
 
 /* Opens the object.  The buffer is reused for every line. */
 struct buf *json_line_begin(void);
+/* Begins each later object with the field "time_ms". */
+void json_lines_stamp(int64_t unix_ms);
 /* Closes the object and writes the line.  Exits with status 1 if memory ran out. */
 void json_line_end(FILE *out);
 /* The same, but returns the line, which is valid until the next one begins. */

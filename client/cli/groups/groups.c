@@ -3,6 +3,7 @@
 #include "client/cli/core/print.h"
 #include "client/cli/core/queue_warnings.h"
 #include "client/cli/core/table.h"
+#include "client/cli/core/watch.h"
 #include "common/os/when.h"
 #include "protocol/ops/groups/changes.h"
 #include "protocol/ops/groups/lag.h"
@@ -26,10 +27,12 @@ static const char usage[] =
     "WHERE is one of --to-..., --by-duration, --shift-by and --from-file.\n"
     "skip shows the group's next record.  With --execute it removes the members, which join again, and\n"
     "moves the group past that record.  First stop any consumer that commits without joining the group.\n"
+    "TIME-LAG is the age of the oldest unread record.  describe names a transaction that holds records.\n"
     "For a share group, the offsets are its start offsets, and the lag counts its unfinished records.\n"
     "For a streams group, describe and members also show the tasks.\n";
 
 static const char examples[] =
+    "  penstock groups list --watch\n"
     "  penstock groups describe billing\n"
     "  penstock groups describe billing --waiting\n"
     "  penstock groups reset-offsets billing -t orders --to-earliest\n"
@@ -128,6 +131,7 @@ static bool take_group_topic(void *arg, const char *value)
 }
 
 static const struct cli_flag flags[] = {
+    {0, "watch", NULL, CLI_SWITCH(struct groups, watches), "list,describe", WATCH_HELP},
     {0, "waiting", NULL, CLI_SWITCH(struct groups, shows_waiting), "describe",
      "also show the records that wait for delivery to the group's topics, and their lateness"},
     {'t', "topic", "TOPIC[:0,1]", CLI_EACH(take_group_topic), "reset-offsets,skip,delete-offsets",
@@ -160,6 +164,11 @@ static const struct cli_flag flags[] = {
 
 bool groups_connect(struct groups *groups)
 {
+    if (groups->client.arena != NULL && groups->watches) { /* for the next round */
+        arena_clear(groups->client.arena);
+        groups->client =
+            (struct group_client){&groups->sender.base, groups->client.arena, groups->client.patience_ms};
+    }
     if (groups->client.arena != NULL)
         return true;
     if (!cli_connect(&groups->cli))
@@ -279,6 +288,7 @@ static int groups_describe(void *arg)
         groups_report(groups, "describe");
         return CLI_FAILED;
     }
+    groups_read_next(&groups->client, states, count, INT64_MAX);
     for (size_t i = 0; i < count; i++) {
         if (group_is_known(&groups->client, &states[i], KAFKA_NONE) || groups_report(groups, names[i]))
             groups_print_lag(groups, &states[i]);
@@ -367,7 +377,7 @@ int cli_groups(int argc, char **argv)
     int code = cli_read(&groups.cli, &groups_syntax, argc, argv, &groups);
 
     if (code == CLI_OK)
-        code = cli_run_verb(&groups.cli, &groups);
+        code = (groups.watches ? cli_watch_verb : cli_run_verb)(&groups.cli, &groups);
     waiting_topics_free(&groups.waiting);
     pst_result_free(groups.tasks);
     arena_free(groups.client.arena);

@@ -45,6 +45,7 @@ struct groups {
     bool export_csv;
     /* Receives the partitions after a reset or a deletion of offsets; may be NULL. */
     void (*on_done)(const char *group, const struct offsets_plan *plan);
+    bool watches;
     bool shows_waiting;
     struct waiting_topics waiting;         /* empty without shows_waiting */
     const struct pst_streams_tasks *tasks; /* for `members`; NULL unless the group is a streams group */
@@ -67,7 +68,9 @@ static inline bool is_total_lag_exact(const struct lag_total *total)
     return total->records >= 0 && total->unknown == 0 && total->uncommitted == 0;
 }
 
-/* Prints a group that groups_read_lag has read. */
+/* Adds the cell TIME-LAG, and its field "lag_s". A negative age is unknown. */
+void table_time_lag(int64_t age_ms);
+/* Prints a group after groups_read_lag and groups_read_next. */
 void groups_print_lag(const struct groups *groups, const struct group_state *group);
 
 /* Replaces groups->tasks. Returns false after printing an error. */

@@ -2,10 +2,28 @@
 #include "client/cli/core/print.h"
 #include "client/cli/core/table.h"
 #include "client/cli/groups/groups.h"
+#include "client/cli/ops/cli_holder.h"
 #include "protocol/access/redrive_group.h"
 #include "protocol/access/topic_name.h"
 
 #include <inttypes.h>
+#include <math.h>
+
+#define HOUR_S 3600
+#define DAY_S  86400
+
+/* Two units are enough, and keep the column narrow. */
+void table_time_lag(int64_t age_ms)
+{
+    int64_t seconds = age_ms / 1000;
+    char text[UNITS_TEXT_BYTES];
+
+    seconds -= seconds % (seconds >= DAY_S ? HOUR_S : seconds >= HOUR_S ? 60 : 1);
+    table_text(age_ms < 0    ? NULL
+               : age_ms == 0 ? "0s"
+                             : units_format_duration(seconds == 0 ? age_ms : seconds * 1000, text));
+    json_put_real(table_json(), "lag_s", age_ms < 0 ? NAN : (double)age_ms / 1000);
+}
 
 /* `letters` is NULL unless it is a share group. */
 static void add_group_row(const struct groups *groups, const struct group_state *group,
@@ -24,18 +42,22 @@ static void add_group_row(const struct groups *groups, const struct group_state 
     table_number(row->offsets.committed);
     table_number(row->offsets.end);
     table_number(partition_lag_records(row));
+    table_time_lag(partition_lag_age_ms(row));
+    json_put_number(json, "held", row->held);
     json_put_number(json, "missed", consumer_missed(row->offsets));
     if (letters != NULL) {
         table_number(row->member_count);
     } else {
         table_str(member->id);
         table_str(member->host);
-        table_str(member->client_id);
+        json_put_text(json, "client", member->client_id);
     }
     if (group->tasks != NULL && groups->cli.json)
         row_tasks_put(groups, group, row, json);
     json_put_known(json, "total_lag", group->lags.total.records);
     json_put_bool(json, "total_lag_exact", is_total_lag_exact(&group->lags.total));
+    if (group->holder != NULL)
+        holder_put(group->holder, json);
     if (letters != NULL) {
         json_put_text(json, "dead_letter_topic",
                       letters->topic[0] == '\0' ? str_null() : str_of(letters->topic));
@@ -87,6 +109,8 @@ void groups_print_lag(const struct groups *groups, const struct group_state *gro
                                                     : group->assignor;
     struct group_letters letters = {0};
 
+    if (group->holder != NULL)
+        holders_name(groups->client.sender, groups->client.arena, group->holder, 1, 0);
     if (is_share)
         group_letters_read(groups, groups_text(groups, group->name), &letters);
     if (!cli->json)
@@ -96,9 +120,11 @@ void groups_print_lag(const struct groups *groups, const struct group_state *gro
     if (!cli->json && group->tasks != NULL)
         group_tasks_print(groups, group);
     table_begin(
-        cli, is_share ? "TOPIC:topic,>PARTITION:partition,>START:start,>LOG-END:end,>LAG:lag,>MEMBERS:members"
-                      : "TOPIC:topic,>PART:partition,>COMMITTED:committed,>LOG-END:end,>LAG:lag,"
-                        "~MEMBER:member,~HOST:host,~CLIENT:client");
+        cli,
+        is_share
+            ? "TOPIC:topic,>PARTITION:partition,>START:start,>LOG-END:end,>LAG:lag,>TIME-LAG,>MEMBERS:members"
+            : "TOPIC:topic,>PART:partition,>COMMITTED:committed,>LOG-END:end,>LAG:lag,>TIME-LAG,"
+              "~MEMBER:member,~HOST:host");
     for (int32_t i = 0; i < group->lags.count; i++)
         add_group_row(groups, group, &group->lags.at[i], is_share ? &letters : NULL);
     table_end();
@@ -108,6 +134,10 @@ void groups_print_lag(const struct groups *groups, const struct group_state *gro
     if (is_share)
         group_letters_print(&letters);
     print_missed_records(group);
+    if (group->holder != NULL)
+        cli_print_holder(cli, stdout, group->holder, "held: %" PRId64 " record%s%s, by ",
+                         group_lag_held(&group->lags), cli_plural((uint64_t)group_lag_held(&group->lags)),
+                         is_share ? "" : " for consumers with read_committed");
     if (str_starts_with(group->name, REDRIVE_GROUP_PREFIX))
         puts("This group records which dead letters were sent back or discarded.  It has no application.");
     else if (group->lags.count > 0)

@@ -11,6 +11,8 @@
 static bool add_listed_group(const struct pst_group_listing *listing, const struct group_state *group)
 {
     const struct lag_total *lag = &group->lags.total;
+    struct group_age age = group_lag_age(&group->lags);
+    bool is_age_complete = age.is_complete && lag->unknown == 0;
 
     table_text(listing->group_id);
     table_text(listing->type);
@@ -22,6 +24,10 @@ static bool add_listed_group(const struct pst_group_listing *listing, const stru
     table_number(lag->records);
     table_append("%s", lag->records >= 0 && !is_total_lag_exact(lag) ? "+" : "");
     json_put_bool(table_json(), "lag_exact", is_total_lag_exact(lag));
+    table_time_lag(age.oldest_ms);
+    table_append("%s", age.oldest_ms >= 0 && !is_age_complete ? "+" : "");
+    json_put_bool(table_json(), "lag_s_complete", is_age_complete && group->error == KAFKA_NONE);
+    json_put_number(table_json(), "held", group_lag_held(&group->lags));
     table_end_row();
     return group->error != KAFKA_NONE || lag->unknown > 0;
 }
@@ -38,7 +44,9 @@ static void print_groups_table(struct groups *groups, const struct pst_group_lis
         states[i] =
             (struct group_state){str_of(found->groups[i].group_id), -1, str_of(found->groups[i].type)};
     is_read = states != NULL && groups_read_lag(&groups->client, states, found->count);
-    table_begin(&groups->cli, "GROUP:group,TYPE:type,STATE:state,>MEMBERS:members,>LAG:lag");
+    if (is_read)
+        groups_read_next(&groups->client, states, found->count, INT64_MAX);
+    table_begin(&groups->cli, "GROUP:group,TYPE:type,STATE:state,>MEMBERS:members,>LAG:lag,>TIME-LAG");
     for (size_t i = 0; i < found->count; i++)
         lacks_figure |= add_listed_group(&found->groups[i], is_read ? &states[i] : &unknown);
     table_end();

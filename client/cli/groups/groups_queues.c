@@ -100,6 +100,7 @@ bool waiting_topics_read(struct groups *groups)
     struct waiting_topics *waiting = &groups->waiting;
     struct pst_error error;
 
+    waiting_topics_free(waiting);
     if (pst_describe_topics(groups->cli.client, NULL, 0, CLI_TIMEOUT_MS, &waiting->all, &error) != 0) {
         cli_report_error(&groups->cli, "topics", &error);
         return false;
@@ -123,6 +124,7 @@ void waiting_topics_free(struct waiting_topics *waiting)
 {
     free(waiting->links);
     pst_result_free(waiting->all);
+    *waiting = (struct waiting_topics){0};
 }
 
 /* ---- their figures, in tagged fields of ListOffsets ---- */

@@ -1,5 +1,6 @@
 #include "client/cli/ops/queue_losses.h"
 
+#include "client/cli/ops/cli_holder.h"
 #include "client/cli/ops/cli_plans.h"
 #include "client/cli/ops/cli_sender.h"
 #include "protocol/ops/queue/queue.h"
@@ -19,13 +20,24 @@ static const struct retention_rule {
     {QUEUE_DEAD_RETENTION_MS, QUEUE_DEAD, "--dead-retention", "delete", "dead letters"},
 };
 
+void queue_print_holder(const struct cli *cli, FILE *out, struct str queue, const struct queue_status *status)
+{
+    if (!cli->json)
+        cli_print_holder(cli, out, &status->holder, "jobs of %.*s are held by ", STR_FORMAT(queue));
+}
+
 int64_t queue_count_jobs(const struct cli *cli, struct str queue, bool counts_all)
 {
     struct cli_sender sender = cli_sender_of(cli, CLI_CONNECT_MS);
+    struct arena *arena = arena_new(DESCRIPTION_BYTES_MAX);
     struct queue_status status;
 
     queue_status_read(&sender.base, &queue, 1, &status);
-    return records_sum(records_sum(status.ready, status.delayed),
+    if (arena != NULL)
+        queue_status_name_holders(&sender.base, arena, &status, 1);
+    queue_print_holder(cli, stderr, queue, &status);
+    arena_free(arena);
+    return records_sum(records_sum(records_sum(status.ready, status.held), status.delayed),
                        counts_all ? records_sum(status.running, status.dead) : 0);
 }
 

@@ -5,9 +5,13 @@
 
 #include "client/cli/core/cli.h"
 #include "protocol/ops/queue/rules.h"
+#include "protocol/ops/queue/status.h"
 
-/* Counts the ready and delayed jobs, and with `counts_all` also the running and dead ones.  Returns -1 if
- * unknown. */
+/* Prints the transaction that holds the queue's jobs, if there is one, except with -J. */
+void queue_print_holder(const struct cli *cli, FILE *out, struct str queue,
+                        const struct queue_status *status);
+/* Counts the ready, held and delayed jobs, and with `counts_all` also the running and dead ones.  Returns -1
+ * if unknown.  Names on standard error the transaction that holds some. */
 int64_t queue_count_jobs(const struct cli *cli, struct str queue, bool counts_all);
 /* Warns on standard error if the rules shorten one of an existing queue's retentions.  Call it before
  * the change. */

@@ -5,6 +5,7 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/table.h"
+#include "client/cli/core/watch.h"
 #include "client/cli/ops/queue_losses.h"
 #include "client/cli/ops/queue_source.h"
 #include "common/array_length.h"
@@ -43,7 +44,8 @@ static const char usage[] =
     "for a worker or a retry.  Neither takes a job.\n"
     "\n"
     "A paused queue takes jobs, but gives its workers none.  purge permanently removes all jobs that are\n"
-    "not running.  dead-letters shows the POSITION of each dead letter, such as 0:17.\n";
+    "not running.  dead-letters shows the POSITION of each dead letter, such as 0:17.\n"
+    "HELD jobs are in or behind an open transaction, which describe names.\n";
 
 static const char examples[] =
     "  penstock queues create mail --max-attempts 3 --backoff 5s,1m\n"
@@ -154,6 +156,7 @@ static const struct cli_flag flags[] = {
      "only the dead letters whose failure contains this text"},
     {0, "after", "POSITION", CLI_TEXT(struct queues_command, after), "peek,dead-letters",
      "begin after this job or dead letter"},
+    {0, "watch", NULL, CLI_SWITCH(struct queues_command, watches), "list,describe", WATCH_HELP},
     {0, "all", NULL, CLI_SWITCH(struct queues_command, takes_all), "discard", "discard all dead letters"},
     {0, "rate", "N", CLI_NUMBER(struct queues_command, rate, 1, REDRIVE_RATE_MAX), "redrive",
      "send at most N jobs per second"},
@@ -166,6 +169,10 @@ static const struct cli_flag flags[] = {
 static bool connect_queue_client(struct queues_command *command)
 {
     command->sender = cli_sender_of(&command->cli, CLI_TIMEOUT_MS);
+    if (command->watches && command->client.arena != NULL) { /* for the next round */
+        arena_clear(command->client.arena);
+        return true;
+    }
     command->client =
         (struct queue_client){&command->sender.base, arena_new(QUEUES_ARENA_BYTES), CLI_TIMEOUT_MS};
     if (command->client.arena == NULL)
@@ -383,14 +390,14 @@ static int queues_purge(void *arg)
 
 /* ---- showing ---- */
 
-#define STATUS_COLUMNS   "QUEUE:name,>READY,>RUNNING,>DELAYED,>DEAD,OLDEST"
+#define STATUS_COLUMNS   "QUEUE:name,>READY,>RUNNING,>DELAYED,>DEAD,>HELD,OLDEST"
 #define RULE_LABEL_WIDTH 19
 
 /* `found` may be NULL. */
 static void add_queue_row(struct str name, const struct queue_description *found,
                           const struct queue_status *status)
 {
-    const int64_t counts[] = {status->ready, status->running, status->delayed, status->dead};
+    const int64_t counts[] = {status->ready, status->running, status->delayed, status->dead, status->held};
     int64_t age_ms = status->oldest_age_ms;
     struct buf *json = table_json();
 
@@ -449,9 +456,11 @@ static int queues_describe(void *arg)
         return report_queue_failure(command);
     command->sender.timeout_ms = CLI_CONNECT_MS;
     queue_status_read(&command->sender.base, &name, 1, &status);
+    queue_status_name_holders(&command->sender.base, command->client.arena, &status, 1);
     table_begin(&command->cli, STATUS_COLUMNS);
     add_queue_row(name, &found, &status);
     table_end();
+    queue_print_holder(&command->cli, stdout, name, &status);
     if (!command->cli.json) {
         putchar('\n');
         for (enum queue_rule rule = QUEUE_MAX_ATTEMPTS; rule < QUEUE_RULE_COUNT; rule++)
@@ -502,10 +511,14 @@ static int queues_list(void *arg)
     }
     command->sender.timeout_ms = CLI_CONNECT_MS;
     queue_status_read(&command->sender.base, names, count, statuses);
+    queue_status_name_holders(&command->sender.base, command->client.arena, statuses, count);
     table_begin(&command->cli, STATUS_COLUMNS);
     for (size_t i = 0; i < count; i++)
         add_queue_row(names[i], NULL, &statuses[i]);
     table_end();
+    for (size_t i = 0; i < count; i++)
+        if (statuses[i].holder.open_ms >= TXN_LONG_MS)
+            queue_print_holder(&command->cli, stderr, names[i], &statuses[i]);
     return CLI_OK;
 }
 
@@ -539,7 +552,7 @@ int cli_queues(int argc, char **argv)
     int code = cli_read(&command.cli, &syntax, argc, argv, &command);
 
     if (code == CLI_OK)
-        code = cli_run_verb(&command.cli, &command);
+        code = (command.watches ? cli_watch_verb : cli_run_verb)(&command.cli, &command);
     arena_free(command.client.arena);
     cli_end(&command.cli);
     return code;

@@ -15,7 +15,7 @@ struct queues_command {
     const char *id, *idempotency_key, *key, *ack, *exec, *doubt, *after;
     const char *offset;
     int64_t delay_ms, count, rate, jobs, timeout_ms;
-    bool exits_at_end, skips_missing, takes_all;
+    bool exits_at_end, skips_missing, takes_all, watches;
     const char *deliver_at, *source, *where, *reason;
     bool unsubscribes;
     struct pst_header headers[HEADER_FLAGS_MAX];

@@ -1,7 +1,13 @@
 #include "protocol/ops/groups/lag.h"
 
+#include "common/minmax.h"
+#include "common/os/clock.h"
 #include "protocol/access/redrive_group.h"
 #include "protocol/ops/groups/ranges.h"
+
+#define NEXT_ROWS_AT_ONCE 1000
+#define NEXT_ARENA_BYTES  (64u << 20)
+#define NEXT_US_MAX       2000000
 
 /* For a topic of which no partition is assigned. */
 static bool has_left_topic(const struct group_state *group, struct str topic)
@@ -43,8 +49,27 @@ static bool complete_topic_rows(struct group_client *client, struct group_state 
     return true;
 }
 
+static void count_held_records(struct arena *arena, struct group_state *group, struct partition_lag *row,
+                               const struct record_range *range)
+{
+    int64_t first;
+
+    if (range == NULL || range->error != KAFKA_NONE || range->listed->stable_offset < 0 || row->is_left)
+        return;
+    first = max_i64(range->listed->stable_offset, consumer_first_unread(row->offsets));
+    row->held = max_i64(row->offsets.end - first, 0);
+    if (partition_lag_records(row) >= 0) /* a purge finishes the jobs of a share group even there */
+        row->held = min_i64(row->held, partition_lag_records(row));
+    if (row->held == 0 || range->listed->holder_producer_id < 0)
+        return;
+    if (group->holder == NULL)
+        group->holder = arena_alloc_zero(arena, sizeof *group->holder);
+    if (group->holder != NULL)
+        holder_take_older(group->holder, range);
+}
+
 /* An assignment may name partitions that do not exist, or that are hidden from the user. */
-static void measure_group_rows(struct group_state *group, const struct ranges *ranges)
+static void measure_group_rows(struct arena *arena, struct group_state *group, const struct ranges *ranges)
 {
     int32_t kept = 0;
 
@@ -53,6 +78,8 @@ static void measure_group_rows(struct group_state *group, const struct ranges *r
         const struct record_range *range = ranges_find(ranges, row->topic, row->partition);
 
         range_apply(range, &row->offsets);
+        row->leader = range != NULL ? range->leader : -1;
+        count_held_records(arena, group, row, range);
         if (row->offsets.committed >= 0 ||
             (range != NULL && (row->member != NULL || group_is_share(group) || row->offsets.end < 0 ||
                                row->offsets.end > row->offsets.start)))
@@ -80,8 +107,49 @@ bool groups_read_lag(struct group_client *client, struct group_state *groups, si
     if (ok)
         ranges_measure(client, &ranges, -1);
     for (size_t i = 0; ok && i < count; i++)
-        measure_group_rows(&groups[i], &ranges);
+        measure_group_rows(client->arena, &groups[i], &ranges);
     return ok;
+}
+
+/* The requests get an arena of their own, because a list may have a million rows. */
+static void read_next_of_rows(const struct group_client *client, struct partition_lag **rows, size_t count)
+{
+    struct arena *arena = count == 0 ? NULL : arena_new(NEXT_ARENA_BYTES);
+    struct record_range *ranges = arena == NULL ? NULL : arena_array(arena, count, sizeof *ranges);
+
+    for (size_t i = 0; ranges != NULL && i < count; i++)
+        ranges[i] = (struct record_range){rows[i]->topic, rows[i]->partition, rows[i]->leader, -1,
+                                          .gaps_from = consumer_first_unread(rows[i]->offsets)};
+    if (ranges != NULL)
+        ranges_ask(&(struct records_client){client->sender, arena}, STEP_UNREAD, ranges, count);
+    for (size_t i = 0; ranges != NULL && i < count; i++)
+        if (ranges[i].error == KAFKA_NONE && ranges[i].listed->unread_offset >= 0)
+            partition_lag_set_next(rows[i], (struct next_record){ranges[i].listed->unread_offset,
+                                                                 ranges[i].listed->unread_age_ms});
+    arena_free(arena);
+}
+
+void groups_read_next(struct group_client *client, struct group_state *groups, size_t count, int64_t lag_max)
+{
+    int64_t deadline_us = clock_monotonic_us(&real_clock) + NEXT_US_MAX;
+    struct partition_lag *rows[NEXT_ROWS_AT_ONCE];
+    size_t row_count = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        for (int32_t k = 0; k < groups[i].lags.count; k++) {
+            if (partition_lag_lacks_next(&groups[i].lags.at[k], lag_max))
+                rows[row_count++] = &groups[i].lags.at[k];
+            if (row_count < NEXT_ROWS_AT_ONCE)
+                continue;
+            if (clock_monotonic_us(&real_clock) < deadline_us)
+                read_next_of_rows(client, rows, row_count);
+            row_count = 0;
+        }
+    }
+    if (clock_monotonic_us(&real_clock) < deadline_us)
+        read_next_of_rows(client, rows, row_count);
+    for (size_t i = 0; i < count; i++)
+        group_lag_total(&groups[i].lags);
 }
 
 int64_t group_task_lag(const struct group_state *group, const struct described_task *task)

@@ -2,6 +2,7 @@
 
 #include "common/bisect.h"
 #include "common/compare.h"
+#include "common/minmax.h"
 
 #include <string.h>
 
@@ -78,4 +79,50 @@ void group_lag_total(struct group_lag *lags)
     for (int32_t i = 0; i < lags->count; i++)
         if (!lags->at[i].is_left)
             lag_total_add(&lags->total, offsets_for_lag(&lags->at[i]));
+}
+
+/* Applications commit the last record's offset + 1, which is the offset of its transaction's marker. */
+void partition_lag_set_next(struct partition_lag *row, struct next_record next)
+{
+    row->has_next = true;
+    row->has_only_markers = !row->has_share_lag && next.offset >= row->offsets.end;
+    row->age_ms = next.age_ms;
+}
+
+bool partition_lag_lacks_next(const struct partition_lag *row, int64_t lag_max)
+{
+    int64_t lag = partition_lag_records(row);
+
+    return !row->has_next && lag > 0 && lag <= lag_max;
+}
+
+int64_t partition_lag_age_ms(const struct partition_lag *row)
+{
+    int64_t lag = partition_lag_records(row);
+
+    return lag <= 0 ? lag : row->has_next ? row->age_ms : -1;
+}
+
+struct group_age group_lag_age(const struct group_lag *lags)
+{
+    struct group_age age = {.oldest_ms = -1, .is_complete = true};
+
+    for (int32_t i = 0; i < lags->count; i++) {
+        if (lags->at[i].is_left || partition_lag_records(&lags->at[i]) <= 0)
+            continue;
+        age.is_complete &= partition_lag_age_ms(&lags->at[i]) >= 0;
+        age.oldest_ms = max_i64(age.oldest_ms, partition_lag_age_ms(&lags->at[i]));
+    }
+    if (lags->total.records == 0 && lags->total.unknown == 0)
+        age.oldest_ms = 0;
+    return age;
+}
+
+int64_t group_lag_held(const struct group_lag *lags)
+{
+    int64_t held = 0;
+
+    for (int32_t i = 0; i < lags->count; i++)
+        held += lags->at[i].held;
+    return held;
 }

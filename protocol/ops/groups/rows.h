@@ -14,9 +14,13 @@ struct partition_lag {
     int32_t leader_epoch; /* of the committed offset; -1: unknown */
     struct consumer_offsets offsets;
     int64_t share_lag;                 /* -1: unknown */
+    int64_t held;                      /* the unread offsets in or behind an open transaction */
+    int64_t age_ms;                    /* see partition_lag_age_ms */
     const struct group_reader *member; /* one to which the partition is assigned, or NULL */
     int32_t member_count;
+    int32_t leader;        /* that has reported the range */
     bool has_share_lag;    /* the start offset counts as committed, and later records may be finished too */
+    bool has_next;         /* partition_lag_set_next has been called */
     bool has_only_markers; /* only transaction markers follow the committed offset */
     bool follows_skip;     /* the commit is that of a skip */
     bool is_left;          /* the group no longer reads the topic, so the totals leave the row out */
@@ -43,5 +47,20 @@ void partition_lag_set_share(struct partition_lag *row, enum kafka_error error, 
                              int64_t lag);
 /* Returns the lag in records, or -1 if it is unknown. */
 int64_t partition_lag_records(const struct partition_lag *row);
+/* Takes what follows the committed offset. The totals are then out of date. */
+void partition_lag_set_next(struct partition_lag *row, struct next_record next);
+/* Returns whether the row's lag is at most lag_max, and only its next record can tell its age. */
+bool partition_lag_lacks_next(const struct partition_lag *row, int64_t lag_max);
+/* Returns the age of the first unread record, 0 if there is none, or -1 if it is unknown. */
+int64_t partition_lag_age_ms(const struct partition_lag *row);
+
+struct group_age {
+    int64_t oldest_ms; /* the maximum of the known ages; -1 if none is known */
+    bool is_complete;  /* the age is known for every partition with unread records */
+};
+
+struct group_age group_lag_age(const struct group_lag *lags);
+/* Returns the sum of the rows' `held`. */
+int64_t group_lag_held(const struct group_lag *lags);
 
 #endif

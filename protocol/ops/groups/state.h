@@ -6,6 +6,7 @@
 #include "protocol/groups/streams_tasks.h"
 #include "protocol/ops/groups/client.h"
 #include "protocol/ops/groups/rows.h"
+#include "protocol/ops/transactions/holder.h"
 
 /* The metadata of a skip's commit. It is valid base64, because Kafka Streams decodes what it finds there. */
 #define SKIP_METADATA "penstock/skipped"
@@ -36,7 +37,8 @@ struct group_state {
     int32_t member_count;
     const struct described_task *tasks; /* NULL unless it is a streams group */
     size_t task_count;
-    struct group_lag lags; /* the committed and the assigned partitions, without their ranges */
+    struct group_lag lags;     /* the committed and the assigned partitions, without their ranges */
+    struct txn_holder *holder; /* from groups_read_lag: the oldest that holds unread records; may be NULL */
 };
 
 /* Each group gets its own errors, so this fails only if the arena is full. */

@@ -221,15 +221,23 @@ static bool is_listed_as_paused(const struct surveyed_topic *jobs)
 static struct queue_status sum_queue_status(struct status_survey *survey, size_t queue)
 {
     const struct surveyed_topic *jobs = &survey->topics[QUEUE_JOBS][queue];
-
-    return (struct queue_status){
+    const struct surveyed_topic *later = &survey->topics[QUEUE_DELAYED][queue];
+    struct queue_status status = {
         .ready = COMBINE(jobs, ready, add_known),
         .running = COMBINE(jobs, running, add_known),
-        .delayed = add_known(COMBINE(jobs, retrying, add_known),
-                             COMBINE(&survey->topics[QUEUE_DELAYED][queue], waiting, add_known)),
+        .delayed = add_known(COMBINE(jobs, retrying, add_known), COMBINE(later, waiting, add_known)),
         .dead = add_known(COMBINE(jobs, given_up, add_known), count_unsent_dead_letters(survey, queue)),
+        .held = add_known(COMBINE(jobs, held, add_known), COMBINE(later, held, add_known)),
         .oldest_age_ms = COMBINE(jobs, oldest_age_ms, max_known),
         .is_paused = is_listed_as_paused(jobs)};
+
+    if (status.ready == QUEUE_UNKNOWN) /* Apache Kafka reports no figures */
+        status.held = QUEUE_UNKNOWN;
+    for (int32_t i = 0; i < jobs->count; i++)
+        holder_take_older(&status.holder, &jobs->partitions[i]);
+    for (int32_t i = 0; i < later->count; i++)
+        holder_take_older(&status.holder, &later->partitions[i]);
+    return status;
 }
 
 /* Returns false if a request was denied. */
@@ -265,6 +273,13 @@ void queue_status_read(struct request_sender *sender, const struct str *names, s
     arena_free(survey.arena);
 }
 
+void queue_status_name_holders(struct request_sender *sender, struct arena *arena,
+                               struct queue_status *statuses, size_t count)
+{
+    if (count > 0)
+        holders_name(sender, arena, &statuses->holder, count, sizeof *statuses);
+}
+
 void queue_status_put(const struct queue_status *status, struct buf *to)
 {
     json_open(to, "status", '{');
@@ -272,6 +287,8 @@ void queue_status_put(const struct queue_status *status, struct buf *to)
     json_put_known(to, "running", status->running);
     json_put_known(to, "delayed", status->delayed);
     json_put_known(to, "dead", status->dead);
+    json_put_known(to, "held", status->held);
     json_put_known(to, "oldest_age_ms", status->oldest_age_ms);
+    holder_put(&status->holder, to);
     json_close(to, '}');
 }

@@ -82,16 +82,21 @@ struct leader_batch {
     enum range_step step;
     struct record_range *at[RANGES_PER_REQUEST];
     int32_t count;
+    int32_t settled; /* responses usually have the order of the request */
 };
 
 /* Returns NULL unless the partition is in the batch. */
-static struct record_range *settle_range(const struct leader_batch *batch, struct str topic,
-                                         int32_t partition, enum kafka_error error)
+static struct record_range *settle_range(struct leader_batch *batch, struct str topic, int32_t partition,
+                                         enum kafka_error error)
 {
     for (int32_t i = 0; i < batch->count; i++) {
-        if (batch->at[i]->partition == partition && str_equal(batch->at[i]->topic, topic)) {
-            batch->at[i]->error = error;
-            return batch->at[i];
+        struct record_range *range = batch->at[(batch->settled + i) % batch->count];
+
+        if (range->partition == partition && str_equal(range->topic, topic)) {
+            batch->settled += i + 1;
+            batch->settled %= batch->count;
+            range->error = error;
+            return range;
         }
     }
     return NULL;
@@ -107,7 +112,7 @@ static enum kafka_error send_to_batch_leader(const struct leader_batch *batch, i
                                                            ret_response, client->arena, 1});
 }
 
-static void take_listed_offset(const struct leader_batch *batch, struct str topic,
+static void take_listed_offset(struct leader_batch *batch, struct str topic,
                                const struct list_offsets_response_partition_response *listed)
 {
     struct record_range *range = settle_range(batch, topic, listed->partition_index, listed->error_code);
@@ -122,13 +127,15 @@ static void take_listed_offset(const struct leader_batch *batch, struct str topi
     }
 }
 
-static enum kafka_error list_at_leader(const struct leader_batch *batch)
+static enum kafka_error list_at_leader(struct leader_batch *batch)
 {
     struct list_offsets_request_topic topics[RANGES_PER_REQUEST];
     struct list_offsets_request_partition partitions[RANGES_PER_REQUEST];
     struct list_offsets_request request;
     struct list_offsets_response response = {0};
-    int64_t time_ms = batch->step == STEP_END || batch->step == STEP_KEYS ? TIME_LATEST : TIME_EARLIEST;
+    int64_t time_ms = batch->step == STEP_END || batch->step == STEP_KEYS || batch->step == STEP_UNREAD
+                          ? TIME_LATEST
+                          : TIME_EARLIEST;
     enum kafka_error error;
 
     message_init(&list_offsets_request_schema, &request);
@@ -137,6 +144,7 @@ static enum kafka_error list_at_leader(const struct leader_batch *batch)
     request.wants_gaps = batch->step == STEP_END;
     request.wants_keys = batch->step == STEP_KEYS;
     request.wants_backlog = batch->step == STEP_BACKLOG;
+    request.wants_unread = batch->step == STEP_UNREAD;
     request.wants_delivery = batch->step == STEP_DELIVERY;
     for (int32_t i = 0; i < batch->count; i++) {
         message_init(&list_offsets_request_partition_schema, &partitions[i]);
@@ -156,7 +164,7 @@ static enum kafka_error list_at_leader(const struct leader_batch *batch)
 }
 
 /* All ranges are of one topic. */
-static enum kafka_error delete_at_leader(const struct leader_batch *batch)
+static enum kafka_error delete_at_leader(struct leader_batch *batch)
 {
     struct delete_records_request_partition partitions[RANGES_PER_REQUEST];
     struct delete_records_request_topic topic = {
@@ -192,7 +200,7 @@ static void ask_first_leader(struct leader_batch *batch, struct record_range *ra
 {
     enum kafka_error error = KAFKA_LEADER_NOT_AVAILABLE;
 
-    batch->count = 0;
+    batch->count = batch->settled = 0;
     for (size_t i = 0; i < count && batch->count < RANGES_PER_REQUEST; i++) {
         if (ranges[i].is_pending && !ranges[i].is_asked && ranges[i].leader == ranges->leader) {
             ranges[i].is_asked = true;

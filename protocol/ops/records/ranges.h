@@ -16,8 +16,17 @@
 #define PLAN_RETRY_MS     1000
 #define PLAN_DIGEST_BYTES 9 /* with the NUL */
 
-/* What the leaders are asked. A response to the last three has Penstock's tagged fields of that name. */
-enum range_step { STEP_START, STEP_END, STEP_CUT, STEP_DELETE, STEP_KEYS, STEP_BACKLOG, STEP_DELIVERY };
+/* What the leaders are asked. A response to the last four has Penstock's tagged fields of that name. */
+enum range_step {
+    STEP_START,
+    STEP_END,
+    STEP_CUT,
+    STEP_DELETE,
+    STEP_KEYS,
+    STEP_BACKLOG,
+    STEP_DELIVERY,
+    STEP_UNREAD
+};
 
 struct records_client {
     struct request_sender *sender; /* needs `wait`, unless retry_ms is 0 */
@@ -33,7 +42,7 @@ struct record_range {
     struct str refusal;     /* the broker's reason for the error, or null */
     int64_t start, end;
     int64_t cut;       /* the first record at or after time_ms, or else `end` */
-    int64_t gaps_from; /* the leader need not report the gaps below this offset */
+    int64_t gaps_from; /* the leader need not report the gaps below this offset; also for STEP_UNREAD */
     /* The response to the last step, other than those for `start` and `cut`. */
     const struct list_offsets_response_partition_response *listed;
 
@@ -54,7 +63,7 @@ struct record_range range_of_partition(const struct metadata_response_topic *top
 struct record_range *ranges_of_topic(const struct records_client *client,
                                      const struct metadata_response_topic *topic, int64_t time_ms);
 
-/* Takes one step for ranges without repeats. STEP_KEYS also sets `end`. */
+/* Takes one step for ranges without repeats, which only STEP_UNREAD allows. STEP_KEYS also sets `end`. */
 void ranges_ask(const struct records_client *client, enum range_step step, struct record_range *ranges,
                 size_t count);
 /* These two take ranges without repeats. The first fills in the offsets. The second deletes the records

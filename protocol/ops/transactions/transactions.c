@@ -87,6 +87,8 @@ static enum kafka_error list_txn_ids(const struct txn_list *list, int32_t broker
     struct list_transactions_request body = {.state_filters = states,
                                              .state_filters_count =
                                                  list->includes_ended ? 0 : ARRAY_LENGTH(states),
+                                             .producer_id_filters = list->producer_ids,
+                                             .producer_id_filters_count = list->producer_count,
                                              .duration_filter = -1};
     struct list_transactions_response listed = {0};
     const struct outgoing_request exchange = {broker, API_LIST_TRANSACTIONS, .request = &body,

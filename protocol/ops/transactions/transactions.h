@@ -22,10 +22,12 @@ bool described_txn_is_abortable(const struct described_txn *txn);
 /* Returns -1 if it is not open, or its start is unknown. */
 int64_t described_txn_open_ms(const struct described_txn *txn, int64_t now_ms);
 
-/* Set the first two fields, and leave the rest zero. All data lives as long as the client. */
+/* Set the first four fields as needed, and leave the rest zero. All data lives as long as the client. */
 struct txn_list {
     struct blocking_client *client;
     bool includes_ended;
+    int64_t *producer_ids; /* unless there are none, only their transactions are listed */
+    int32_t producer_count;
     struct described_txn *at; /* sorted by id */
     size_t count;
 };

@@ -1,13 +1,19 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """Three secured nodes show the same status of a queue, and one of them has it in its metrics."""
+import json
+import os
+import subprocess
+
 from tests.cluster.combined import CombinedCluster
 from tests.cluster.nodes import eventually
 from tests.cluster.scenarios.test_http_workers import SETTINGS
 from tests.cluster.scenarios.test_two_teams import Node
-from tests.harness.penstock import run
+from tests.harness.messages import ask
+from tests.harness.penstock import BUILD, run
 from tests.harness.queue_client import create_queue
 from tests.harness.queue_status import await_counts, figures, in_metrics
 from tests.harness.teams import grant, log_in
+from tests.harness.transactions import Producer
 
 COUNTS = [24, 3, 2, 2]
 UNKNOWN = [None] * 4
@@ -64,6 +70,38 @@ def a_missing_permission_hides_only_its_queue() -> None:
     eventually(alice_sees_only_mail, 60)
 
 
+def penstock(line: str) -> str:
+    login = "-X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=PLAIN -X sasl.username=admin -X sasl.password=secret"
+    return subprocess.run([os.path.join(BUILD, "penstock"), *line.split(), *login.split(), "-b", "127.0.0.1:%d" % nodes[1].port],
+                          stdout=subprocess.PIPE, text=True, timeout=120).stdout
+
+
+def each_node_names_a_transaction_whose_coordinator_is_not_the_leader() -> None:
+    queue, admin = create_queue(nodes[1], "stuck", partitions=3, replicas=1), log_in(nodes[1].port, "admin")
+    search = {"keyType": 1, "coordinatorKeys": ["import"]}
+    coordinator = eventually(lambda: nodes.get(ask(admin, "FindCoordinator", 4, search)["coordinators"][0]["nodeId"]), 120)
+    partitions = ask(admin, "Metadata", 9, {"topics": [{"name": "stuck"}]})["topics"][0]["partitions"]
+    index, leader = next((one["partitionIndex"], nodes[one["leaderId"]]) for one in partitions if nodes[one["leaderId"]] is not coordinator)
+    producer = Producer(log_in(coordinator.port, "admin"), "import", epochs=False, timeout_ms=900000)
+    eventually(lambda: producer.add("stuck", [index]) == 0)
+    producer.added.add(("stuck", index))
+    producer.client = log_in(leader.port, "admin")
+    eventually(lambda: producer.send("stuck", [b"open"], index)[0] == 0)
+    queue.put(*({"body": "v", "key": str(key)} for key in range(30)))
+    grant(admin, "alice", "ALL Topic *", "ALL Group stuck")
+    for node in running:
+        for login, name in (None, "import"), ("alice:secret", None):
+            eventually(lambda node=node, login=login, name=name: node.get("/queues/stuck", login=login)["status"]["held_by"]["transactional_id"] == name)
+        group = node.get("/groups/stuck")
+        assert group["held_by"]["transactional_id"] == "import" and group["lag_s"] > 0 and group["lag_s_complete"], group
+    for node in running:
+        eventually(lambda node=node: "penstock transactions abort import --execute" in json.dumps(node.get("/overview")["health"]), 120)
+    for line in "queues describe stuck", "groups describe stuck", "status":
+        assert "'import'" in (text := penstock(line)), text
+    penstock("transactions abort import --execute")
+    await_counts(nodes[1], "stuck", [30, 0, 0, 0])
+
+
 def new_leaders_need_no_worker_and_a_lost_partition_is_unknown() -> None:
     running.pop().stop()
     expect_everywhere()
@@ -79,4 +117,5 @@ if __name__ == "__main__":
         member.settings += SETTINGS
     with cluster:
         run(all_nodes_agree, a_missing_permission_hides_only_its_queue, every_node_shows_every_job,
+            each_node_names_a_transaction_whose_coordinator_is_not_the_leader,
             new_leaders_need_no_worker_and_a_lost_partition_is_unknown)

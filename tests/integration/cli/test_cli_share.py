@@ -62,9 +62,11 @@ def groups_are_reset_and_deleted() -> None:
     queue("moved", 10)
     assert "moved share Empty" in " ".join(penstock("groups list").split())
     penstock("groups reset-offsets moved --all-topics --shift-by 7 --execute")
-    assert described("moved") == {"group": "moved", "type": "share", "state": "Empty", "topic": "moved", "partition": 0,
-                                  "start": 7, "end": 10, "lag": 3, "missed": 0, "members": 0, "total_lag": 3, "total_lag_exact": True,
-                                  "dead_letter_topic": None, "dead_letters": 0}
+    row = described("moved")
+    assert row.pop("lag_s") >= 0
+    assert row == {"group": "moved", "type": "share", "state": "Empty", "topic": "moved", "partition": 0,
+                   "start": 7, "end": 10, "lag": 3, "held": 0, "missed": 0, "members": 0, "total_lag": 3, "total_lag_exact": True,
+                   "dead_letter_topic": None, "dead_letters": 0}
     assert "whole topics" in penstock("groups delete-offsets moved -t moved:0", status=2)
     penstock("groups delete-offsets moved -t moved")
     assert penstock("groups describe -J moved") == ""

@@ -31,6 +31,11 @@ def shown(line, **more):
     return text
 
 
+def ageless(text):
+    """The time lag grows between two commands."""
+    return re.sub(r" +(\d+(ms|m|s))+\b", " AGE", text) if "TIME-LAG" in text else text
+
+
 def rows(line):
     return {cells[0]: cells[1:] for cells in (re.split("  +", row.strip()) for row in shown(line, columns=200).splitlines())}
 
@@ -68,17 +73,17 @@ def groups_show_members_and_lag():
     with running("consume --commit-unread -G live orders -X client.id=the-billing-service"):
         wait_for(lambda: members("live") == [3], "the member", SECONDS)
         table = rows("groups list")
-        assert table["billing"] == ["classic", "Empty", "0", "120"] and table["workers"] == ["share", "Empty", "0", "30"]
+        assert table["billing"][:4] == ["classic", "Empty", "0", "120"] and table["workers"][:4] == ["share", "Empty", "0", "30"]
         assert table["live"][1:3] == ["Stable", "1"]
         heading, row = shown("groups describe live", columns=200).splitlines()[1:3]
-        assert row[heading.index("HOST"):].startswith("/127.0.0.1") and row[heading.index("CLIENT"):] == "the-billing-service"
+        assert row[heading.index("HOST"):].startswith("/127.0.0.1") and objects("groups describe live")[0]["client"] == "the-billing-service"
         assert max(map(width, (shown("groups describe live") + shown("groups members live")).splitlines())) <= 80
         check_json("groups members live", "MEMBER", "member client host partitions")
-        check_json("groups describe live", "TOPIC", "topic partition committed end lag member host client")
+        check_json("groups describe live", "TOPIC", "topic partition committed end lag lag_s member host")
         member = penstock("groups members live -q").decode()
         assert member == json.loads(penstock("groups members live -J"))["member"] + "\n"
         assert member[:-1] in penstock("groups describe live").decode() and member[:-1] not in shown("groups describe live")
-    assert table_rows(penstock("groups list").decode(), "GROUP")[0] == ["billing", "classic", "Empty", "0", "120"]
+    assert table_rows(penstock("groups list").decode(), "GROUP")[0][:5] == ["billing", "classic", "Empty", "0", "120"]
 
 
 def names_stay_text_and_keep_the_columns():
@@ -86,7 +91,7 @@ def names_stay_text_and_keep_the_columns():
         broker.cli("groups", "reset-offsets", name, "-t", "orders", "--to-latest", "--execute")
     text = shown("groups list")
     assert "red\\x1b[31m\\x0a" in text and "\033" not in text and len(set(map(width, text.splitlines()))) == 1
-    assert broker.cli("groups", "list") == text and "\nred\\x1b[31m\\x0a\n" in broker.cli("groups", "list", "-q")
+    assert ageless(broker.cli("groups", "list")) == ageless(text) and "\nred\\x1b[31m\\x0a\n" in broker.cli("groups", "list", "-q")
 
 
 def every_list_has_headings_and_fits():
@@ -104,7 +109,7 @@ def every_list_has_headings_and_fits():
         lines = [row for row in shown(line).splitlines() if not row.startswith("penstock ")]
         assert any(heading in row.split() for row in lines) and any(cell in row for row in lines) and max(map(width, lines)) <= 80, line
         if line.split()[0] != "du":  # the sizes change meanwhile
-            assert re.sub("(?m)^penstock .*\n", "", shown(line, columns=1000)) == broker.cli(*line.split())
+            assert ageless(re.sub("(?m)^penstock .*\n", "", shown(line, columns=1000))) == ageless(broker.cli(*line.split()))
     assert shown("topics list", columns=40) == broker.cli("topics", "list"), "a table that cannot fit stays whole"
 
 
@@ -112,8 +117,6 @@ def json_has_every_figure():
     """The tests of losses, moves, streams groups, schemas, the mirror and the bucket check the other tables."""
     transaction = "transactional_id state %s coordinator"
     for line, heading, fields in (
-            ("groups list", "GROUP", "group type state members lag"),
-            ("groups describe workers", "TOPIC", "topic partition start end lag members"),
             ("groups reset-offsets billing -t orders --to-offset 77 --execute", "TOPIC", "topic partition offset"),
             ("offsets orders single", "TOPIC", "topic partition start end records"),
             ("offsets orders single --time max-timestamp", "TOPIC", "topic partition offset timestamp"),
@@ -127,6 +130,9 @@ def json_has_every_figure():
             ("cluster quorum", "NODE", "node role directory_id lag last_fetch_ms_ago address"),
             ("du ledger", "TOPIC", "topic bytes partitions"), ("du -p ledger", "PARTITION", "partition bytes")):
         check_json(line, heading, fields)
+    for line, heading, fields in (("groups list", "GROUP", "group type state members lag age"),
+                                  ("groups describe workers", "TOPIC", "topic partition start end lag age members")):
+        assert_json_has_table(broker.cli(*line.split()), [one | {"age": one["lag_s"] and one["lag_s"] * 1000} for one in objects(line)], heading, fields)
     topics = {one["topic"]: one for one in objects("topics list")}
     assert_json_has_table(broker.cli("topics", "list").replace(", 10.0 GB", "").replace("compact", "forever"), list(topics.values()), "TOPIC",
                           "topic partitions replicas records bytes retention.ms")
@@ -135,7 +141,7 @@ def json_has_every_figure():
                           "partition leader epoch replicas isr start end bytes")
     for line in "queues list", "queues describe mail":
         assert_json_has_table(broker.cli(*line.split()), [one | {"age": one["status"]["oldest_age_ms"] or None} for one in objects(line)], "QUEUE",
-                              "name status.ready status.running status.delayed status.dead age")
+                              "name status.ready status.running status.delayed status.dead status.held age")
     quotas = [one | {"quota": name, "value": value} for one in objects("quotas list") for name, value in one["quotas"].items()]
     assert_json_has_table(broker.cli("quotas", "list"), quotas, "USER", "user client_id ip quota value")
     (path, node, size, free, partitions), = table_rows(broker.cli("du", "-l", "-B"), "DIRECTORY")

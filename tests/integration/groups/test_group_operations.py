@@ -86,7 +86,7 @@ def many_groups_share_their_requests() -> None:
     before = count_fetches()
     lags = [10 - number % 10 for number in range(230)]
     assert [one["lag_records"] for one in broker.get("/groups?find=many&limit=1000", login=ROOT)["groups"]] == lags
-    assert [int(line.split()[-1]) for line in site.must("groups list").splitlines() if line.startswith("many")] == lags
+    assert [int(line.split()[-2]) for line in site.must("groups list").splitlines() if line.startswith("many")] == lags
     assert count_fetches() - before < 10
 
 

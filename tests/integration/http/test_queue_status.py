@@ -72,7 +72,9 @@ def only_committed_jobs_count():
     assert producer.send("outbox", [b"open"])[0] == 0
     expect("outbox", [3, 0, 0, 0])
     worker.settle("accept", worker.take(3))
-    assert in_api(broker, "outbox") == [0] * 5
+    assert in_api(broker, "outbox")[:4] == [0] * 4 and broker.get("/queues/outbox")["status"]["held"] == 1
+    assert producer.end(False) == 0
+    wait_for(lambda: in_api(broker, "outbox") == [0] * 5, "the abort")
 
 
 def a_backlog_beyond_the_headers_that_are_read():

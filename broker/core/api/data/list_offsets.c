@@ -1,11 +1,14 @@
 /* ListOffsets. The earliest and latest offsets are served on the loop; searches by timestamp run in steps on
  * a user worker. */
+#include "broker/core/api/data/list_hold.h"
 #include "broker/core/options/options.h"
 #include "broker/core/partition/chunk_wait.h"
 #include "broker/core/partition/partition_gaps.h"
+#include "broker/core/partition/record_age.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/error_map.h"
 #include "broker/core/request/handlers.h"
+#include "broker/core/share/backlog.h"
 #include "broker/core/share/queue_keeper.h"
 #include "broker/core/share/served_group.h"
 #include "common/repeated.h"
@@ -135,6 +138,18 @@ static enum kafka_error list_gaps(struct call *call, struct partition *partition
     return KAFKA_NONE;
 }
 
+static void list_unread(const struct call *call, struct partition *partition, int64_t from,
+                        struct list_offsets_response_partition_response *ret)
+{
+    struct next_record next;
+
+    if (clock_monotonic_us(call->env->clock) - call->begun_us >= GAP_SEARCH_US)
+        return;
+    next = record_find_next(partition, from, ret->offset, clock_wall_ms(call->env->clock));
+    ret->unread_offset = next.offset;
+    ret->unread_age_ms = next.age_ms;
+}
+
 static enum kafka_error keep_reset_jobs(const struct call *call, const struct partition *partition)
 {
     enum kafka_error error = call_authorize(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
@@ -180,6 +195,12 @@ static void fill_partition_offset(struct call *call, const struct list_offsets_r
         call->env->hooks.describe_delivery(call, partition, ret);
     if (ret->error_code == KAFKA_NONE && request->wants_gaps)
         ret->error_code = list_gaps(call, partition, want->find_from, ret);
+    if (ret->error_code == KAFKA_NONE && (request->wants_gaps || request->wants_delivery))
+        list_hold(partition, ret);
+    if (ret->stable_offset >= 0 && request->wants_delivery)
+        ret->held = scan_held_records(partition, 0).records;
+    if (ret->error_code == KAFKA_NONE && request->wants_unread)
+        list_unread(call, partition, want->find_from, ret);
     if (ret->error_code == KAFKA_NONE && request->wants_keys)
         ret->has_keys = partition_has_keys(partition);
     if (ret->error_code == KAFKA_NONE && call->version == 0)
@@ -217,9 +238,11 @@ static bool begin_partition_offset(struct call *call, const struct list_offsets_
                                    int32_t index, struct list_offsets_response_partition_response *ret)
 {
     struct offset_listing *listing = call->state;
+    const struct list_offsets_request *request = call->request;
     struct pending_search *search;
 
-    fill_partition_offset(call, call->request, topic, index, listing->repeated[index].count > 1, ret);
+    fill_partition_offset(call, request, topic, index,
+                          listing->repeated[index].count > 1 && !request->wants_unread, ret);
     if (ret->error_code != KAFKA_REQUEST_TIMED_OUT)
         return true;
     search = arena_alloc(call->arena, sizeof *search);
@@ -273,7 +296,8 @@ static bool begin_topic_offsets(struct call *call, const struct list_offsets_req
     return listing->repeated != NULL;
 }
 
-/* A partition that the request names twice gets one entry, with an error. Returns false if out of memory. */
+/* Except for WantsUnread, a partition that the request names twice gets one entry, with an error. Returns
+ * false if out of memory. */
 static bool fill_next_offset(struct call *call)
 {
     const struct list_offsets_request *request = call->request;
@@ -287,7 +311,7 @@ static bool fill_next_offset(struct call *call)
     if (listing->repeated == NULL && !begin_topic_offsets(call, topic, ret))
         return false;
     i = listing->next_partition++;
-    if (i < count && listing->repeated[i].first == i &&
+    if (i < count && (listing->repeated[i].first == i || request->wants_unread) &&
         !begin_partition_offset(call, topic, (int32_t)i, &ret->partitions[ret->partitions_count++]))
         return false;
     if (listing->next_partition >= count) {
@@ -360,7 +384,8 @@ void api_handle_list_offsets(struct call *call)
         call_on_user_worker(call, api_handle_list_backlogs);
     else if (!begin_offset_listing(call))
         call_fail(call, "out of memory");
-    else if (needs_disk(request) || request->wants_delivery || request->wants_gaps || request->wants_keys)
+    else if (needs_disk(request) || request->wants_delivery || request->wants_gaps || request->wants_keys ||
+             request->wants_unread)
         call_on_user_worker(call, respond_offsets_in_steps);
     else
         respond_offsets(call);

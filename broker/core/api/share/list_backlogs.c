@@ -1,6 +1,7 @@
 /* ListOffsets with WantsBacklog: what is left to do for the share group that has its topic's name. The user
  * needs Describe on both, and for WantsUnfinished also Read on the topic, because a reason may quote a job.
  */
+#include "broker/core/api/data/list_hold.h"
 #include "broker/core/request/call.h"
 #include "broker/core/request/handlers.h"
 #include "broker/core/request/lookup.h"
@@ -67,6 +68,8 @@ static void finish_listed_backlog(struct call *call, struct share_backlog *backl
     if (call->is_disconnected || user_workers_are_stopping(call->env->user_workers))
         backlog->error = KAFKA_REQUEST_TIMED_OUT;
     share_backlog_add_log(backlog, clock_wall_ms(call->env->clock));
+    if (backlog->held > 0)
+        list_hold(backlog->source, ret);
     partition_unref(backlog->source);
     ret->error_code = backlog->error;
     ret->is_paused =
@@ -78,6 +81,7 @@ static void finish_listed_backlog(struct call *call, struct share_backlog *backl
         ret->unseen_offset = backlog->unseen;
     ret->running = backlog->acquired;
     ret->retrying = backlog->delayed;
+    ret->held = backlog->held;
     ret->given_up = backlog->archiving;
     ret->oldest_age_ms = backlog->oldest_age_ms;
 }

@@ -10,10 +10,12 @@
 #include "broker/core/partition/partition_table.h"
 #include "broker/core/request/env.h"
 #include "broker/core/server/txn/txn_inquiry.h"
+#include "broker/core/share/backlog.h"
 #include "common/array.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
+#include "protocol/health_report.h"
 #include "protocol/message_array.h"
 
 #include <stdlib.h>
@@ -79,11 +81,34 @@ static void note_unstable_partition(void *arg, struct str topic, int32_t index)
         return;
     if (!partition_offsets(partition, &offsets) ||
         (offsets.last_stable == offsets.end && offsets.start < offsets.end))
-        atomic_store_explicit(&partition->has_hanging_txn, false, memory_order_relaxed);
+        atomic_store_explicit(&partition->txn_troubles, 0, memory_order_relaxed);
     else if (offsets.end > 0 && array_reserve(&pass->partitions, &pass->partition_capacity,
                                               pass->partition_count + 1, sizeof(struct partition *)))
         pass->partitions[pass->partition_count++] = partition_ref(partition);
     partition_unref(partition);
+}
+
+/* Returns whether the trouble is new. */
+static bool set_txn_trouble(struct partition *partition, enum txn_trouble trouble, bool is_set)
+{
+    if (is_set)
+        return (atomic_fetch_or(&partition->txn_troubles, (uint8_t)trouble) & trouble) == 0;
+    atomic_fetch_and(&partition->txn_troubles, (uint8_t)~trouble);
+    return false;
+}
+
+/* A long transaction that delays only its own records, such as an import, is no problem. The first scan is
+ * bounded, so the last batch is read too. */
+static bool holds_other_producers(struct partition *partition, const struct log_open_txn *oldest)
+{
+    struct log_offsets offsets;
+    struct header_scan last;
+
+    if (oldest->age_ms < TXN_LONG_MS || partition->internal || !partition_offsets(partition, &offsets))
+        return false;
+    last = scan_held_records(partition, offsets.high_watermark - 1);
+    return (last.records > 0 && last.producer_id != oldest->producer_id) ||
+           scan_held_records(partition, 0).has_other_producer;
 }
 
 static void collect_open_txns(struct txn_pass *pass, struct partition *partition)
@@ -96,7 +121,9 @@ static void collect_open_txns(struct txn_pass *pass, struct partition *partition
     if (partition_is_stalled(partition) || partition_open_txns(partition, &open, &count) != PST_OK)
         return;
     if (!is_led || count == 0 || open[0].age_ms < OLD_TXN_MS)
-        atomic_store(&partition->has_hanging_txn, false);
+        set_txn_trouble(partition, TXN_HANGS, false);
+    set_txn_trouble(partition, TXN_HOLDS_OTHERS,
+                    is_led && count > 0 && holds_other_producers(partition, open));
     for (size_t i = 0; i < count; i++) {
         pass->has_doubts |= open[i].is_in_doubt;
         if (is_led && (open[i].is_in_doubt || (pass->is_full && open[i].age_ms >= OLD_TXN_MS)) &&
@@ -280,7 +307,7 @@ static void report_hanging_txns(struct txn_pass *pass)
 
         for (; i < pass->count && pass->txns[i].partition == partition; i++)
             is_hanging |= pass->txns[i].is_hanging;
-        if (!atomic_exchange(&partition->has_hanging_txn, is_hanging) && is_hanging)
+        if (set_txn_trouble(partition, TXN_HANGS, is_hanging))
             LOG_WARN(
                 "txn.hanging",
                 "topic=%s partition=%d reason=\"a transaction stays open: run `penstock cluster status`\"",

@@ -1,6 +1,6 @@
 /* Aborts the transactions that are open in a partition although their coordinator has forgotten them, and
- * sets partition.has_hanging_txn for those that it cannot end. broker/core/txn/README.md explains
- * the rules. */
+ * sets partition.txn_troubles for those that it cannot end, or that stay open for long.
+ * broker/core/txn/README.md explains the rules. */
 #ifndef PENSTOCK_BROKER_CORE_SERVER_TXN_TXN_WATCH_H
 #define PENSTOCK_BROKER_CORE_SERVER_TXN_TXN_WATCH_H
 

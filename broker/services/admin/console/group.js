@@ -67,7 +67,7 @@ function DeleteOffsets({ group, isShare, topics, onDone, onClose }) {
 }
 
 export function Group({ names: [group] }) {
-  const { can_write, alone, node_id } = useDaemon();
+  const { can_write } = useDaemon();
   const [dialog, setDialog] = useState(null);
   const about = usePolled(groupPath(group));
   const offsets = usePolled(groupPath(group, '/offsets'));
@@ -103,10 +103,9 @@ export function Group({ names: [group] }) {
     ${g.missed_records > 0 && html`<p class="note">Up to ${plural(g.missed_records, 'record')} were deleted before the group read them. Raise the retention to prevent that.${needsReset && html` To continue at the oldest records that are left, stop the members${' '}
       and run <code>penstock groups reset-offsets ${shellWord(group)} --all-topics --shift-by 0 --execute</code>`}</p>`}
     ${g.uncommitted_records > 0 && html`<p class="note">Partitions without a committed offset hold ${plural(g.uncommitted_records, 'record')}. The broker cannot tell how many of them the group has read. A consumer that starts there follows auto.offset.reset.</p>`}
-    ${alone === false && g.lag_complete && !g.lag_s_complete && html`<p class="intro">Broker ${node_id} knows the time lag only of the partitions that it has a replica of.</p>`}
     ${g.lag_complete === false && html`<p class="note">Some partitions cannot be read now. Their lag is not included.</p>`}`}<//>
     <${LagChart} group=${group} />
-    <${HeldBack} topics=${[...new Set(offsets.data?.partitions.map((p) => p.topic))]} />
+    <${HeldBack} by=${about.data?.held_by}>It holds ${plural(about.data?.held_records ?? 0, 'record')}${!isShare && html` for consumers with <code>read_committed</code>`}.<//>
     ${isShare && html`<${ShareDelivery} group=${group} topics=${topics} />`}
     ${about.data?.tasks?.length > 0 && html`<${Tasks} tasks=${about.data.tasks} />`}
     <h2>Partitions</h2>

@@ -43,7 +43,7 @@ export function SendJob({ queue, onDone, onClose }) {
 /** @param {QueueDialog} props */
 export const Purge = ({ queue, onDone, onClose }) => html`
   <${Confirm} title="Purge queue" button="Purge" word=${queue} act=${() => send('POST', api`queues/${queue}/purge`, {}).then(onDone)} onClose=${onClose}>
-    <p>This permanently removes all jobs that are ready, delayed or waiting for a retry. Running jobs and dead letters stay.</p>
+    <p>This permanently removes all jobs that are ready, held, delayed or waiting for a retry. Running jobs and dead letters stay.</p>
   <//>`;
 
 /** @typedef {{positions?: string[], where?: string, reason?: string, all?: boolean}} Letters */

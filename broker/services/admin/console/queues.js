@@ -6,7 +6,8 @@ import { Unsent } from './dead_letters.js';
 import { Purge, SendJob } from './queue_actions.js';
 import { FindJob, NoWorker, WaitingJobs } from './queue_jobs.js';
 import { QueueForm, Rules } from './queue_rules.js';
-import { count, span } from './text.js';
+import { count, plural, span } from './text.js';
+import { HeldBack } from './transactions.js';
 
 /** @param {number | null} jobs */
 const known = (jobs) => (jobs == null ? 'unknown' : count(jobs));
@@ -21,9 +22,10 @@ function oldest({ oldest_age_ms: ms }) {
 /** @type {{title: string, hint: string, less?: number, of: (status: Api['QueueStatus']) => string}[]} */
 const FIGURES = [
   { title: 'Ready', hint: 'waiting for a worker', of: (status) => known(status.ready) },
-  { title: 'Running', hint: 'held by a worker', less: 2, of: (status) => known(status.running) },
+  { title: 'Running', hint: 'taken by a worker', less: 2, of: (status) => known(status.running) },
   { title: 'Delayed', hint: 'due or retried later', less: 2, of: (status) => known(status.delayed) },
   { title: 'Dead', hint: 'not sent back', of: (status) => known(status.dead) },
+  { title: 'Held', hint: 'behind an open transaction', less: 2, of: (status) => known(status.held) },
   { title: 'Oldest job', hint: 'since it was first ready', less: 1, of: oldest },
 ];
 
@@ -55,6 +57,7 @@ function QueueBody({ name, complete, blocked, paused, subscription_problem, stat
     ${blocked && html`<p class="note">Delayed jobs or dead letters wait, because the queue's creator has lost a permission. Save its rules to take it over.</p>`}
     ${subscription_problem && html`<p class="note">This queue gets no jobs from ${rules.from}: ${subscription_problem}.</p>`}
     ${paused && html`<p class="note">This queue is paused. It takes new jobs, but its workers get none.</p>`}
+    <${HeldBack} by=${status.held_by}>It holds ${plural(status.held ?? 0, 'job')}.<//>
     ${complete && html`<${NoWorker} name=${name} running=${status.running} />`}
     <dl class="numbers">${FIGURES.map(({ title, hint, of }) => html`<${Tile} name=${title} hint=${hint}>${of(status)}<//>`)}</dl>
     ${complete && Object.values(status).includes(null) && html`<p class="note">A figure is unknown while a broker is starting or down, or if you may not describe all parts of the queue.</p>`}

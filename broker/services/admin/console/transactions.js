@@ -1,6 +1,6 @@
 // The open transactions.
 import { html } from './preact.js';
-import { memberPath, send, useDaemon, usePolled } from './api.js';
+import { memberPath, send, useDaemon, usePolled, withBroker } from './api.js';
 import { Badge, Confirm, Heading, Listing, link, listed, useDialog } from './parts.js';
 import { NONE, plural, span } from './text.js';
 
@@ -24,12 +24,17 @@ const columns = (open) => [
   open && { title: 'Actions', buttons: true, cell: (t) => t.can_abort && t.state === 'Ongoing' && html`<button type="button" aria-label=${`Abort ${t.id}`} onClick=${() => open(t)}>Abort…</button>` },
 ];
 
-/** For a group's page: names the long transactions in its topics. */
-export function HeldBack({ topics }) {
-  const { data } = usePolled(topics.length > 0 ? 'transactions' : null);
-  const held = (t) => t.topics.map(({ topic }) => topic).filter((topic) => topics.includes(topic));
-  return data?.transactions.filter((t) => t.open_ms >= LONG_MS && held(t).length > 0).slice(0, TOPICS_SHOWN).map((t) => html`<p class="note"><span>
-    The transaction <a href=${link(['transactions'], { find: t.id })}>${t.id}</a> has been open in ${held(t).join(', ')} for ${span(t.open_ms)}. Consumers with <code>read_committed</code> wait for it.</span></p>`);
+/** For the page of a group or a queue: names the long transaction that holds its records back.
+ * @param {{by?: Api['HeldBy'], children?: unknown}} props */
+export function HeldBack({ by, children }) {
+  const daemon = useDaemon();
+  if (!by || by.open_ms < LONG_MS) return null;
+  const id = by.transactional_id;
+  const command = by.command?.replace('penstock transactions', (start) => withBroker(start, daemon));
+  return html`<p class="note"><span>
+    ${id == null ? `A transaction of producer ${by.producer_id}` : html`The transaction <a href=${link(['transactions'], { find: id })}>${id}</a>`} has been open in ${by.topic} for ${span(by.open_ms)}. ${children}
+    ${command && html` ${id == null ? 'The broker cannot end it. As a super user, run' : 'If its producer is gone or stuck, run'} <code>${command}</code>`}
+    ${id == null && !command && ' No coordinator lists it for you: its id needs DESCRIBE on that transactional id, and a coordinator that is up.'}</span></p>`;
 }
 
 export function Transactions({ values }) {

@@ -160,9 +160,11 @@ static void write_lag_seconds(const struct lag_snapshot *snapshot, struct buf *t
                   "Age of the oldest unread record in any partition; see penstock_group_lag_complete.");
     for (const struct seen_group *group = snapshot->first; group != NULL; group = group->next) {
         for (uint32_t i = 0; i < group->topic_count; i++) {
-            const struct group_lag *lags = &group->topics[i].lags;
-            struct group_age age = group_lag_age(snapshot->api, lags, end_us);
+            struct group_lag *lags = &group->topics[i].lags;
+            struct group_age age;
 
+            group_lag_read_next(snapshot->api, lags, INT64_MAX, end_us);
+            age = group_lag_age(lags);
             begin_group_topic(&complete, "penstock_group_lag_complete", group, &group->topics[i]);
             metric_value(&complete, age.is_complete && lags->total.unknown == 0 && lags->total.records >= 0);
             if (age.oldest_ms < 0)

@@ -61,6 +61,7 @@ static void write_scraped_queues(const struct queue_scrape *scrape, struct buf *
         write_queue_jobs(to, scrape->names[i], "running", scrape->statuses[i].running);
         write_queue_jobs(to, scrape->names[i], "delayed", scrape->statuses[i].delayed);
         write_queue_jobs(to, scrape->names[i], "dead", scrape->statuses[i].dead);
+        write_queue_jobs(to, scrape->names[i], "held", scrape->statuses[i].held);
     }
     metric_family(to, "penstock_queue_paused", "gauge", "1 if a user has paused the queue, and 0 otherwise.");
     for (size_t i = 0; i < scrape->count; i++) {
@@ -69,7 +70,7 @@ static void write_scraped_queues(const struct queue_scrape *scrape, struct buf *
         metric_value(to, extra_config_number(scrape->image, EXTRA_GROUP_QUEUE_PAUSED, scrape->names[i]));
     }
     metric_family(to, "penstock_queue_oldest_job_age_seconds", "gauge",
-                  "The age of the oldest job that is ready, running or waiting for a retry.");
+                  "The age of the oldest job that is ready, running, held or waiting for a retry.");
     for (size_t i = 0; i < scrape->count; i++) {
         int64_t age_ms = scrape->statuses[i].oldest_age_ms;
 

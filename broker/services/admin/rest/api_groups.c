@@ -6,7 +6,6 @@
 #include "broker/core/request/env.h"
 #include "broker/core/share/share_stats.h"
 #include "broker/services/admin/rest/group_call.h"
-#include "broker/services/admin/stats/group_lag.h"
 #include "broker/services/admin/stats/lag_series.h"
 #include "broker/services/admin/stats/series.h"
 #include "broker/services/http/api_read.h"
@@ -25,11 +24,6 @@
 #include <math.h>
 #include <string.h>
 
-static int64_t ages_deadline_us(const struct http_call *call)
-{
-    return clock_monotonic_us(call->admin->api->clock) + AGES_US_MAX;
-}
-
 static void put_age(struct buf *to, int64_t age_ms)
 {
     json_put_real(to, "lag_s", age_ms < 0 ? NAN : (double)age_ms / 1000);
@@ -44,7 +38,7 @@ static bool waits_only_for_retries(struct group_call *groups, const struct group
 
     if (is_queue) {
         queue_status_read(&groups->sender.base, &group->name, 1, &status);
-        return status.ready == 0 && status.running == 0;
+        return status.ready == 0 && status.running == 0 && status.held == 0;
     }
     if (!share_stats_get(groups->sender.call->admin->api->shares, groups->client.arena, &stats))
         return false;
@@ -55,7 +49,7 @@ static bool waits_only_for_retries(struct group_call *groups, const struct group
 }
 
 /* Writes the fields that a group has in the list too, except for its members. */
-static void put_group_facts(struct group_call *groups, const struct group_state *group, int64_t deadline_us)
+static void put_group_facts(struct group_call *groups, const struct group_state *group)
 {
     struct http_call *call = groups->sender.call;
     const struct group_lag *lags = &group->lags;
@@ -64,7 +58,7 @@ static void put_group_facts(struct group_call *groups, const struct group_state 
     struct str queue = is_of_redrives ? part_owner_name(PART_QUEUE_REDRIVES, group->name) : group->name;
     bool is_queue = queue_is_in_service(image, queue);
     struct buf *to = &call->response_body;
-    struct group_age age = group_lag_age(call->admin->api, lags, deadline_us);
+    struct group_age age = group_lag_age(lags);
     struct lag_series *history = series_lags(call->series);
     const struct lag_trend no_trend = {0};
     struct lag_trend recent = history == NULL ? no_trend : lag_series_trend(history, group->name);
@@ -88,6 +82,7 @@ static void put_group_facts(struct group_call *groups, const struct group_state 
     json_put_known(to, "lag_records", lags->total.records);
     json_put_number(to, "uncommitted_records", lags->total.uncommitted);
     json_put_number(to, "missed_records", lags->total.missed);
+    json_put_number(to, "held_records", group_lag_held(lags));
     json_put_bool(to, "lag_complete", lags->total.unknown == 0);
     put_age(to, age.oldest_ms);
     json_put_bool(to, "lag_s_complete", lags->total.unknown == 0 && age.is_complete);
@@ -109,16 +104,13 @@ static bool list_groups(struct http_call *call, struct list_groups_response *ret
     return false;
 }
 
-/* Then leaves in each group's lag only the partitions of `topic`, unless that is empty. */
+/* Then leaves in each group's lag only the partitions of `topic`, unless that is empty. `lag_max` is that of
+ * groups_read_next. */
 static bool measure_groups_of_call(struct group_call *groups, struct group_state *states, size_t count,
-                                   struct str topic)
+                                   struct str topic, int64_t lag_max)
 {
-    struct http_call *call = groups->sender.call;
-    int64_t deadline_us;
-
     if (!groups_read_lag(&groups->client, states, count))
         return group_call_fail(groups, NULL);
-    deadline_us = ages_deadline_us(call);
     for (size_t g = 0; g < count; g++) {
         struct group_lag *lags = &states[g].lags;
         int32_t kept = 0;
@@ -127,8 +119,8 @@ static bool measure_groups_of_call(struct group_call *groups, struct group_state
             if (topic.length == 0 || str_equal(lags->at[i].topic, topic))
                 lags->at[kept++] = lags->at[i];
         lags->count = kept;
-        group_lag_sum(call->admin->api, lags, deadline_us);
     }
+    groups_read_next(&groups->client, states, count, lag_max);
     return true;
 }
 
@@ -149,7 +141,6 @@ static bool put_page(struct group_call *groups, const struct list_groups_respons
     struct str topic = http_query_find(&call->query, "topic");
     bool fits = all != NULL && page != NULL, measures_all = by_lag || topic.length > 0;
     struct buf *to = &call->response_body;
-    int64_t deadline_us;
     size_t count = 0;
 
     for (int32_t i = 0; fits && i < listed->groups_count; i++) {
@@ -158,7 +149,7 @@ static bool put_page(struct group_call *groups, const struct list_groups_respons
         all[count] = group_call_target(call, listed->groups[i].group_id, listed->groups[i].group_type);
         all[count++].state = listed->groups[i].group_state;
     }
-    if (fits && measures_all && !measure_groups_of_call(groups, all, count, topic))
+    if (fits && measures_all && !measure_groups_of_call(groups, all, count, topic, MARKERS_SKIPPED_MAX))
         return false;
     for (size_t i = 0; fits && i < count; i++)
         if (topic.length == 0 || all[i].lags.count > 0)
@@ -171,15 +162,15 @@ static bool put_page(struct group_call *groups, const struct list_groups_respons
     api_list_select_page(list);
     for (size_t i = 0; i < list->page_count; i++)
         page[i] = *(const struct group_state *)list->page[i].item;
-    if (!measures_all && !measure_groups_of_call(groups, page, list->page_count, topic))
+    if (!measures_all && !measure_groups_of_call(groups, page, list->page_count, topic, 0))
         return false;
-    deadline_us = ages_deadline_us(call);
+    groups_read_next(&groups->client, page, list->page_count, INT64_MAX);
     api_list_open(call, list);
     json_put_bool(to, "complete", !call->lacks_groups);
     json_open(to, "groups", '[');
     for (size_t i = 0; i < list->page_count; i++) {
         json_open(to, NULL, '{');
-        put_group_facts(groups, &page[i], deadline_us);
+        put_group_facts(groups, &page[i]);
         json_put_number(to, "members", page[i].member_count);
         json_close(to, '}');
     }
@@ -209,7 +200,7 @@ void handle_get_groups(struct http_call *call)
 static bool read_group(struct http_call *call, struct group_call *groups, struct group_state *ret)
 {
     return group_call_open(call, ACL_DESCRIBE, groups, ret) &&
-           measure_groups_of_call(groups, ret, 1, str_null()) &&
+           measure_groups_of_call(groups, ret, 1, str_null(), INT64_MAX) &&
            (group_is_known(&groups->client, ret, KAFKA_NONE) || group_call_fail(groups, NULL));
 }
 
@@ -247,7 +238,11 @@ void handle_get_group(struct http_call *call)
     if (!read_group(call, &groups, &group))
         return;
     json_open(to, NULL, '{');
-    put_group_facts(&groups, &group, ages_deadline_us(call));
+    put_group_facts(&groups, &group);
+    if (group.holder != NULL) {
+        holders_name(&groups.sender.base, call->arena, group.holder, 1, 0);
+        holder_put(group.holder, to);
+    }
     json_put_bool(to, "can_reset", api_may(call, ACL_READ, ACL_GROUP, group.name));
     json_put_bool(to, "can_delete", api_may(call, ACL_DELETE, ACL_GROUP, group.name));
     json_open(to, "members", '[');
@@ -271,11 +266,9 @@ void handle_get_group_offsets(struct http_call *call)
     struct buf *to = &call->response_body;
     struct group_state group;
     struct group_call groups;
-    int64_t deadline_us;
 
     if (!read_group(call, &groups, &group))
         return;
-    deadline_us = ages_deadline_us(call);
     json_open(to, NULL, '{');
     json_open(to, "partitions", '[');
     for (int32_t i = 0; i < group.lags.count; i++) {
@@ -288,7 +281,8 @@ void handle_get_group_offsets(struct http_call *call)
         json_put_known(to, "end", entry->offsets.end);
         json_put_known(to, "committed", entry->offsets.committed);
         json_put_known(to, "lag", partition_lag_records(entry));
-        put_age(to, partition_lag_age_ms(call->admin->api, entry, deadline_us));
+        put_age(to, partition_lag_age_ms(entry));
+        json_put_number(to, "held", entry->held);
         json_put_text(to, "member", entry->member == NULL ? str_null() : entry->member->id);
         put_member_host(to, entry->member);
         json_close(to, '}');

@@ -9,6 +9,7 @@
 #include "broker/core/options/options.h"
 #include "broker/core/request/env.h"
 #include "broker/core/request/health.h"
+#include "broker/core/request/peer_calls.h"
 #include "broker/core/security/authorizer.h"
 #include "broker/core/server/network/socket_server.h"
 #include "broker/core/service/store_health.h"
@@ -22,10 +23,12 @@
 #include "broker/services/admin/stats/topic_facts.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
+#include "broker/services/http/http_sender.h"
 #include "broker/services/http/local_client.h"
 #include "common/array_length.h"
 #include "common/json/json_writer.h"
 #include "protocol/api.h"
+#include "protocol/ops/transactions/holder.h"
 
 #include "msg/list_groups.h"
 
@@ -60,10 +63,35 @@ static bool add_topic(void *arg, const struct metadata_topic *topic)
 
 /* ---- health ---- */
 
+static void put_holder_details(struct http_call *call, const struct cluster_health *health,
+                               enum health_check check)
+{
+    struct http_sender sender = http_sender_of(call, PEER_CALL_MS);
+    struct txn_holder holders[HOLDERS_OF_HEALTH_MAX];
+    int32_t leaders[HOLDERS_OF_HEALTH_MAX];
+    size_t count = holders_of_health(&sender.base, call->arena, health, check, holders, leaders);
+
+    for (size_t i = 0; i < count; i++) {
+        struct buf text;
+
+        buf_init(&text, HOLDER_TEXT_BYTES_MAX);
+        buf_append_text(&text, "records are held by ");
+        holder_describe(&holders[i], "", &text);
+        json_open(&call->response_body, NULL, '{');
+        json_put_number(&call->response_body, "broker", leaders[i]);
+        json_put_text(&call->response_body, "text", buf_view(&text));
+        holder_put(&holders[i], &call->response_body);
+        json_close(&call->response_body, '}');
+        buf_free(&text);
+    }
+}
+
 static void put_finding_details(struct http_call *call, const struct cluster_health *health,
                                 enum health_check check)
 {
     json_open(&call->response_body, "details", '[');
+    if (check == CHECK_TXN_OPEN || check == CHECK_TXN_HANGING)
+        put_holder_details(call, health, check);
     for (size_t i = 0; i < health->broker_count && check != CHECK_PASSED; i++) {
         const struct judged_broker *broker = &health->brokers[i];
         struct str detail = broker_health_detail(broker->health, check);
@@ -114,6 +142,8 @@ static const char *finding_link(enum health_check check, bool standalone)
         return "#/connections";
     if (check == CHECK_DISK_LIMIT_EXCEEDED)
         return "#/disk";
+    if (check == CHECK_TXN_OPEN)
+        return "#/transactions";
     if (check == CHECK_DELIVERY_BLOCKED)
         return "#/topics";
     if (check == CHECK_DAMAGED || check == CHECK_SET_ASIDE || check == CHECK_CLEANUP_PAUSED ||

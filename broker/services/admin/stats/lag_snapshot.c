@@ -190,7 +190,7 @@ static void measure_groups(const struct lag_snapshot *snapshot)
     deadline_us = clock_monotonic_us(snapshot->api->clock) + AGES_US_MAX;
     for (struct seen_group *group = snapshot->first; group != NULL; group = group->next) {
         for (uint32_t i = 0; i < group->topic_count; i++)
-            group_lag_sum(snapshot->api, &group->topics[i].lags, deadline_us);
+            group_lag_read_next(snapshot->api, &group->topics[i].lags, MARKERS_SKIPPED_MAX, deadline_us);
     }
 }
 

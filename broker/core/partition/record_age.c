@@ -1,7 +1,8 @@
-#include "broker/services/admin/stats/record_age.h"
+#include "broker/core/partition/record_age.h"
 
 #include "broker/core/partition/batch_reader.h"
 #include "common/bytes.h"
+#include "common/minmax.h"
 #include "common/siphash.h"
 
 #include <pthread.h>
@@ -77,15 +78,16 @@ static bool find_batch_facts(struct partition *partition, int64_t offset, struct
     return true;
 }
 
-struct next_record record_find_next(struct partition *partition, int64_t offset, int64_t end)
+struct next_record record_find_next(struct partition *partition, int64_t offset, int64_t end, int64_t now_ms)
 {
     struct batch_facts facts;
 
     for (int i = 0; i <= MARKERS_SKIPPED_MAX && offset < end && find_batch_facts(partition, offset, &facts);
          i++) {
-        if (facts.after_marker == 0)
-            return (struct next_record){.offset = offset, .timestamp_ms = facts.timestamp_ms};
+        if (facts.after_marker == 0) /* a producer's clock may be ahead */
+            return (struct next_record){
+                offset, facts.timestamp_ms < 0 ? -1 : max_i64(now_ms - facts.timestamp_ms, 0)};
         offset = facts.after_marker;
     }
-    return (struct next_record){.offset = offset < end ? offset : end, .timestamp_ms = -1};
+    return (struct next_record){min_i64(offset, end), -1};
 }
