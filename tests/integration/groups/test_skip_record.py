@@ -18,7 +18,7 @@ INVALID_UPDATE_VERSION = 95
 
 
 def join(group: str) -> tuple[int, str]:
-    client = GroupClient(broker.port)
+    client = GroupClient(site.coordinator(group).port)
     _, generation, _, _, member, _ = client.join(group, offers=[("range", encode_subscription([group]))], session=600000)
     assert client.sync(group, generation, member, {member: encode_assignment({group: [0]})})[0] == 0
     return generation, member
