@@ -11,6 +11,9 @@
 
 /* A worker holds a pack twice in memory, so an erasure rewrites larger ones one at a time. */
 #define PARALLEL_PACK_BYTES_MAX (2 << 20)
+/* The workers share an allowance of memory, which always admits 16 of them. */
+#define TASK_BYTES_MAX          (2 * (size_t)PARALLEL_PACK_BYTES_MAX)
+#define ERASURE_BYTES_MAX       (16 * TASK_BYTES_MAX)
 
 /* ---- forgetting ---- */
 
@@ -56,7 +59,8 @@ struct spared_pack {
     struct spared_range *ranges;
     size_t count;
     size_t capacity;
-    int64_t size_bytes; /* of the ranges */
+    int64_t size_bytes;   /* of the ranges */
+    int64_t stored_bytes; /* of the whole pack, once it is queued */
 };
 
 struct idle_base_cache {
@@ -70,10 +74,13 @@ struct erasure {
     const struct uuid *topic_id;
     struct store_error *error;
     struct hashmap *erased; /* the ids of the topics that have a flag object */
-    pthread_mutex_t lock;   /* guards the next three while the manifests are read */
+    pthread_mutex_t lock;   /* guards the next five while the workers run */
+    size_t held_bytes;      /* of the allowance */
+    size_t manifest_bytes;  /* the most that reading a manifest has taken; 0 before the first */
     struct idle_base_cache *caches;
     struct hashmap *ranges;
     struct hashmap *packs;
+    pthread_cond_t has_room; /* in the allowance */
     struct key_list openings;
     struct key_list queued_packs; /* the workers rewrite or delete these */
     _Atomic bool lacked_space;    /* the store has had no room for one of those */
@@ -152,6 +159,32 @@ static bool spare_packed_part(struct erasure *erasure, const struct copy_part *p
     return hashmap_put(erasure->ranges, str_of_bytes(&range, sizeof range), pack) == PST_OK;
 }
 
+/* Waits until the allowance has `*bytes`, and returns how much it has taken. The number may change meanwhile,
+ * and is 0 if it is unknown. */
+static size_t take_erasure_memory(struct erasure *erasure, const size_t *bytes)
+{
+    size_t taken;
+
+    pthread_mutex_lock(&erasure->lock);
+    for (;;) {
+        taken = *bytes == 0 ? TASK_BYTES_MAX : min_size(*bytes, TASK_BYTES_MAX);
+        if (erasure->held_bytes + taken <= ERASURE_BYTES_MAX)
+            break;
+        pthread_cond_wait(&erasure->has_room, &erasure->lock);
+    }
+    erasure->held_bytes += taken;
+    pthread_mutex_unlock(&erasure->lock);
+    return taken;
+}
+
+static void return_erasure_memory(struct erasure *erasure, size_t taken)
+{
+    pthread_mutex_lock(&erasure->lock);
+    erasure->held_bytes -= taken;
+    pthread_cond_broadcast(&erasure->has_room);
+    pthread_mutex_unlock(&erasure->lock);
+}
+
 /* Returns a cache that no other worker is using, or NULL if out of memory. */
 static struct idle_base_cache *take_base_cache(struct erasure *erasure)
 {
@@ -165,9 +198,20 @@ static struct idle_base_cache *take_base_cache(struct erasure *erasure)
     return taken != NULL ? taken : calloc(1, sizeof *taken);
 }
 
-static enum pst_status spare_other_topics(void *arg, size_t number, struct store_error *error)
+/* An estimate. The manifest's encoded form is smaller than the decoded one. */
+static size_t bytes_to_read_manifest(const struct manifest_base_cache *cache,
+                                     const struct bucket_manifest *manifest)
 {
-    struct erasure *erasure = arg;
+    size_t decoded = manifest->log_count * sizeof *manifest->logs;
+
+    for (size_t i = 0; i < manifest->log_count; i++)
+        decoded += manifest_log_part_count(&manifest->logs[i]) * sizeof(struct copy_part);
+    return 2 * (cache->content.length + decoded);
+}
+
+static enum pst_status spare_parts_of_manifest(struct erasure *erasure, size_t number,
+                                               struct store_error *error)
+{
     struct idle_base_cache *taken = take_base_cache(erasure);
     struct bucket_manifest manifest;
     enum pst_status status;
@@ -179,6 +223,9 @@ static enum pst_status spare_other_topics(void *arg, size_t number, struct store
     pthread_mutex_lock(&erasure->lock);
     taken->next = erasure->caches;
     erasure->caches = taken;
+    if (status == PST_OK)
+        erasure->manifest_bytes =
+            max_size(erasure->manifest_bytes, bytes_to_read_manifest(&taken->cache, &manifest));
     for (size_t i = 0; i < manifest.log_count && status == PST_OK; i++) {
         const struct manifest_log *log = &manifest.logs[i];
 
@@ -192,6 +239,16 @@ static enum pst_status spare_other_topics(void *arg, size_t number, struct store
     bucket_manifest_free(&manifest);
     if (status == PST_NOT_FOUND) /* a manifest that the index lacks may have taken over its parts */
         error->advice = "a broker is deleting expired rounds; run the command again";
+    return status;
+}
+
+static enum pst_status spare_other_topics(void *arg, size_t number, struct store_error *error)
+{
+    struct erasure *erasure = arg;
+    size_t taken = take_erasure_memory(erasure, &erasure->manifest_bytes);
+    enum pst_status status = spare_parts_of_manifest(erasure, number, error);
+
+    return_erasure_memory(erasure, taken);
     return status;
 }
 
@@ -239,7 +296,7 @@ static bool is_pack_settled(const struct erasure *erasure, struct run_id id, int
 
 static enum pst_status erase_from_pack_or_queue(struct erasure *erasure, const struct store_entry *entry)
 {
-    const struct spared_pack *pack;
+    struct spared_pack *pack;
     struct run_id id;
 
     if (!run_id_parse(tier_key_last_part(entry->key), &id))
@@ -250,6 +307,8 @@ static enum pst_status erase_from_pack_or_queue(struct erasure *erasure, const s
         return PST_OK;
     if (pack != NULL && entry->size_bytes > PARALLEL_PACK_BYTES_MAX)
         return rewrite_pack(erasure, entry->key.at, pack, erasure->error);
+    if (pack != NULL)
+        pack->stored_bytes = entry->size_bytes;
     return key_list_add(&erasure->queued_packs, entry->key) ? PST_OK : manifests_lack_memory(erasure->error);
 }
 
@@ -264,8 +323,14 @@ static enum pst_status erase_from_queued_pack(void *arg, size_t number, struct s
     if (!run_id_parse(tier_key_last_part(str_of(key)), &id))
         return PST_OK;
     pack = hashmap_get(erasure->packs, str_of_bytes(&id, sizeof id));
-    status = pack != NULL ? rewrite_pack(erasure, key, pack, error)
-                          : store_delete(erasure->index->store, key, error);
+    if (pack != NULL) {
+        size_t taken = take_erasure_memory(erasure, &(size_t){2 * (size_t)pack->stored_bytes});
+
+        status = rewrite_pack(erasure, key, pack, error);
+        return_erasure_memory(erasure, taken);
+    } else {
+        status = store_delete(erasure->index->store, key, error);
+    }
     if (status != PST_NOSPACE || erasure->workers == NULL)
         return status;
     erasure->lacked_space = true;
@@ -369,6 +434,7 @@ enum pst_status bucket_erase_topic(const struct manifest_index *index, struct st
                               .error = error,
                               .erased = hashmap_new(),
                               .lock = PTHREAD_MUTEX_INITIALIZER,
+                              .has_room = PTHREAD_COND_INITIALIZER,
                               .ranges = hashmap_new(),
                               .packs = hashmap_new()};
     bool has_memory = erasure.erased != NULL && erasure.ranges != NULL && erasure.packs != NULL;

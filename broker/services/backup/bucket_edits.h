@@ -14,7 +14,7 @@ typedef enum pst_status erasure_task_fn(void *arg, size_t number, struct store_e
 
 struct erasure_workers {
     /* Calls `task` with each number below `count`, on any threads, and returns a failure if one call fails.
-     * `unit` names what the numbers count. */
+     * `unit` names what the numbers count. The tasks limit their memory themselves. */
     enum pst_status (*run)(const void *context, const char *unit, size_t count, erasure_task_fn *task,
                            void *arg, struct store_error *error);
     const void *context;

@@ -156,7 +156,7 @@ static bool refuse_returned_topics(const struct bucket_contents *bucket)
 static enum pst_status run_for_erasure(const void *bucket, const char *unit, size_t count,
                                        erasure_task_fn *task, void *arg, struct store_error *error)
 {
-    if (bucket_run_parallel(bucket, unit, count, task, arg))
+    if (bucket_run_widely(bucket, unit, count, task, arg))
         return PST_OK;
     return store_fail(error, PST_IO, "run the command again", "the packs still have the topic's records");
 }

@@ -64,6 +64,10 @@ enum pst_status bucket_load_image(struct str snapshot, const struct metadata_ima
 
 /* ---- several requests at a time ---- */
 
+#define USUAL_THREADS    16
+#define WIDE_THREADS     128
+#define CALLS_PER_THREAD 8 /* a thread's connection has to be worth its handshake */
+
 struct parallel_reads {
     struct store *store;
     enum pst_status (*run)(void *arg, size_t index, struct store_error *error);
@@ -119,24 +123,41 @@ static void watch_parallel_reads(const struct cli *cli, const char *unit, struct
     cli_progress_end(&progress);
 }
 
+static bool run_on_threads(const struct bucket_contents *bucket, const char *unit,
+                           struct parallel_reads *reads, size_t default_threads)
+{
+    size_t chosen = (size_t)bucket->flags->request_count;
+    unsigned thread_count = (unsigned)min_size(reads->count, chosen != 0 ? chosen : default_threads);
+    struct parallel_reader readers[WORKERS_MAX];
+    struct workers *workers;
+
+    if (thread_count == 0)
+        return true;
+    if (workers_new("bucket", thread_count, &workers) != PST_OK)
+        return bucket_lacks_memory(bucket);
+    for (unsigned i = 0; i < thread_count; i++) {
+        readers[i] = (struct parallel_reader){.job = {.run = run_parallel_reader}, .reads = reads};
+        workers_submit(workers, &readers[i].job);
+    }
+    watch_parallel_reads(bucket->cli, unit, reads, workers);
+    workers_free(workers);
+    return !reads->has_failed || bucket_fail(bucket, &reads->error);
+}
+
 bool bucket_run_parallel(const struct bucket_contents *bucket, const char *unit, size_t count,
                          enum pst_status (*run)(void *arg, size_t index, struct store_error *error),
                          void *arg)
 {
     struct parallel_reads reads = {.store = bucket->store, .run = run, .arg = arg, .count = count};
-    unsigned thread_count = (unsigned)min_size(count, (size_t)bucket->flags->request_count);
-    struct parallel_reader readers[WORKERS_MAX];
-    struct workers *workers;
 
-    if (count == 0)
-        return true;
-    if (workers_new("bucket", thread_count, &workers) != PST_OK)
-        return bucket_lacks_memory(bucket);
-    for (unsigned i = 0; i < thread_count; i++) {
-        readers[i] = (struct parallel_reader){.job = {.run = run_parallel_reader}, .reads = &reads};
-        workers_submit(workers, &readers[i].job);
-    }
-    watch_parallel_reads(bucket->cli, unit, &reads, workers);
-    workers_free(workers);
-    return !reads.has_failed || bucket_fail(bucket, &reads.error);
+    return run_on_threads(bucket, unit, &reads, USUAL_THREADS);
+}
+
+bool bucket_run_widely(const struct bucket_contents *bucket, const char *unit, size_t count,
+                       enum pst_status (*run)(void *arg, size_t index, struct store_error *error), void *arg)
+{
+    struct parallel_reads reads = {.store = bucket->store, .run = run, .arg = arg, .count = count};
+
+    return run_on_threads(bucket, unit, &reads,
+                          min_size(max_size(count / CALLS_PER_THREAD, USUAL_THREADS), WIDE_THREADS));
 }

@@ -19,5 +19,8 @@ MUST_CHECK enum pst_status bucket_load_image(struct str snapshot, const struct m
 bool bucket_run_parallel(const struct bucket_contents *bucket, const char *unit, size_t count,
                          enum pst_status (*run)(void *arg, size_t index, struct store_error *error),
                          void *arg);
+/* The same for calls that limit their memory themselves. Many of those get more threads by default. */
+bool bucket_run_widely(const struct bucket_contents *bucket, const char *unit, size_t count,
+                       enum pst_status (*run)(void *arg, size_t index, struct store_error *error), void *arg);
 
 #endif

@@ -14,7 +14,7 @@
 
 struct store_flags {
     struct store_settings settings;
-    int64_t request_count;  /* at a time */
+    int64_t request_count;  /* at a time; 0 leaves the choice to the command */
     const char *cluster_id; /* NULL: the bucket must have only one cluster */
     const char *heads;      /* separated by commas; may be NULL */
     const char *at;         /* may be NULL */
@@ -32,7 +32,7 @@ struct store_flags {
 
 /* clang-format off */
 #define STORE_FLAGS_INIT \
-    {.settings = {.is_read_only = true, .patience_ms = 300000}, .request_count = 16, .timeline = BACKUP_LAST_TIMELINE}
+    {.settings = {.is_read_only = true, .patience_ms = 300000}, .timeline = BACKUP_LAST_TIMELINE}
 
 /* Rows of a table of flags. `field` is a struct store_flags in `owner`. */
 #define STORE_FLAGS(owner, field, at_verbs, head_verbs) \
@@ -52,7 +52,7 @@ struct store_flags {
     {0, "instance-metadata", NULL, CLI_SWITCH(owner, field.settings.asks_instance_metadata), NULL, \
      "take the keys of this EC2 instance's role"}, \
     {0, "parallel", "N", CLI_NUMBER(owner, field.request_count, 1, 256), NULL, \
-     "send up to N requests to the store at a time (default: 16)"}, \
+     "send up to N requests to the store at a time (default: 16; a large erase sends up to 128)"}, \
     {0, "retry-for", "DURATION", CLI_DURATION(owner, field.settings.patience_ms, 0, INT32_MAX), NULL, \
      "repeat a request for this long while the store is busy or away (default: 5m)"}
 /* clang-format on */
