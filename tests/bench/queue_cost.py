@@ -27,7 +27,7 @@ from tests.harness.queue_client import create_queue
 DURABILITIES = {"written": "no", "synced": "always"}  # what has happened to a change when the server confirms it, and Redis's appendfsync
 # The durability, the senders, the jobs in a list, all jobs, and whether the manual's worker takes the place of one worker for each sender
 LOADS = [("written", 16, 10, 20000, False), ("written", 1, 10, 10000, False), ("written", 16, 1, 4000, False), ("written", 16, 1, 6000, True),
-         ("synced", 16, 10, 8000, False)]
+         ("synced", 16, 10, 8000, False), ("synced", 16, 1, 4000, False)]
 MANUAL_PLACES = 10  # the jobs that the manual's worker runs at a time
 
 
