@@ -20,6 +20,7 @@ FILES = {"int.avsc": '"int"', "long.avsc": '"long"', "text.avsc": '"string"', "p
 #   until=TEXT   the line is repeated until its output has this text, because the broker does the work later
 #   by=FIELD     the lines of the output are found by this field, so further lines are no difference
 #   vary=A,B     these fields differ from run to run, so only their types are compared
+#   hints        the advice about slow syncs is left out, because it depends on the load of the machine's disk
 #   versions     a range of protocol versions may grow
 STOPPED = """
 dump -r data/orders-0/00000000000000000000.log -J
@@ -125,7 +126,7 @@ offsets orders --profile local -J
 profiles delete local -J
 cluster ping -J  # vary=round_trip_ms
 cluster describe -J
-cluster status -J  # vary=leads,replicas
+cluster status -J  # hints vary=leads,replicas
 cluster api-versions -J  # by=name versions
 cluster quorum -J  # vary=last_fetch_ms_ago
 partitions rebalance -J
@@ -189,6 +190,8 @@ def run_line(site, line, notes):
         return (result["status"] == USAGE_ERROR or notes.get("until", "") in text) and result
 
     result = wait_for(finished, "%s with %s" % (line, site.release), PATIENCE)
+    if "hints" in notes:
+        result["output"] = [each for each in result["output"] if not (each.keys() == {"node", "hint"} and each["hint"].startswith("a sync in "))]
     if "by" in notes and isinstance(result["output"], list):
         result["output"] = {each.get(notes["by"]): each for each in result["output"]}
     if "versions" in notes:
