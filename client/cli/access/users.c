@@ -243,6 +243,11 @@ static bool add_in_out_dir(const struct users *users, const char *name, const st
         cli_error(&users->cli, "the new password of %s could not be saved; run the command again", name);
         done = false;
     }
+    if (done && files.registry != NULL && !users->cli.quiet && !users->cli.json && isatty(STDERR_FILENO))
+        cli_error(
+            &users->cli,
+            "the schema registry is at %s, and takes the same login; only %s.properties has that address",
+            files.registry, name);
     explicit_bzero(password, sizeof password);
     buf_free(&registries);
     return done;

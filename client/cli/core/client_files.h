@@ -17,8 +17,9 @@ struct client_files {
     const char *key_path;  /* PEM with the key and its certificate; NULL: none */
     const char *mechanism; /* SCRAM-SHA-512 or SCRAM-SHA-256; NULL: no SASL */
     const char *password;  /* from password_generate, so it needs no quoting */
-    const char
-        *registry; /* URL,...; only in NAME.properties, since the other readers refuse the key; NULL: none */
+    /* URL,... or NULL. Only NAME.properties gets it: the readers of the other files refuse unknown keys, and
+     * some of them comments too. */
+    const char *registry;
 };
 
 /* Writes the three files. Only the owner can read them if they hold a password. Returns false after

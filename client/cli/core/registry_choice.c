@@ -39,6 +39,7 @@ struct registry_search {
     struct registry_settings anonymous; /* with the CA and the certificate for the brokers, and no login */
     const char *login;                  /* for the brokers, as USER:PASSWORD; NULL: none */
     bool is_encrypted;                  /* the Kafka connection */
+    bool is_named;                      /* the user has given the URLs */
     int64_t try_ms, until_us;
 };
 
@@ -129,10 +130,25 @@ static bool is_host_of_broker(const struct registry_search *search, const char *
            (is_loopback_name(host) && has_broker_on_this_machine(search));
 }
 
-static bool may_carry_password(const struct registry_search *search, const char *url)
+static bool is_bootstrap_host(const struct registry_search *search, const char *host)
 {
-    return text_starts_with(url, "https://") ||
-           (!search->is_encrypted && is_this_machine(host_of_address(str_of(url))));
+    struct str rest = str_of(pst_config_get(search->cli->config, "bootstrap.servers")), server;
+
+    while (str_next_item(&rest, &server))
+        if (strcmp(host_of_address(server), host) == 0)
+            return true;
+    return false;
+}
+
+static bool has_same_port(struct str url, struct str other)
+{
+    struct str host, port, other_port;
+
+    url_take_scheme(&url);
+    url_take_scheme(&other);
+    url_split_address(url_take_authority(&url), &host, &port);
+    url_split_address(url_take_authority(&other), &host, &other_port);
+    return str_equal(port, other_port);
 }
 
 /* ---- the settings for the brokers ---- */
@@ -196,6 +212,7 @@ static bool begin_registry_search(struct registry_search *search, const struct c
         .cli = cli,
         .anonymous = {.trust = given->trust, .keys = given->keys},
         .is_encrypted = strstr(pst_config_get(cli->config, "security.protocol"), "SSL") != NULL,
+        .is_named = str_of(given->urls).length > 0,
         .try_ms = given->timeout_ms};
     if (registry_choice.arena == NULL)
         return false;
@@ -268,8 +285,7 @@ static const char *next_brokers_url(struct registry_search *search)
     while (!str_next_item(&search->urls, &url)) {
         int32_t broker;
 
-        if (search->asked_count == cluster->brokers_count || cli_now_us() >= search->until_us ||
-            cluster->node_id < 0)
+        if (search->asked_count == cluster->brokers_count || cli_now_us() >= search->until_us)
             return NULL;
         broker = cluster->brokers[search->asked_count++].broker_id;
         if (broker == cluster->node_id ||
@@ -314,8 +330,49 @@ static bool is_registry_of_cluster(struct registry_search *search, const char *u
     return is_same;
 }
 
-static bool refuse_clear_text(const char *url)
+/* Any local user could listen on a port that no broker holds. A broker that names no ports leaves it to the
+ * user's URL. */
+static bool is_port_of_local_broker(const struct registry_search *search, const char *url)
 {
+    bool is_held = false;
+
+    for (int32_t i = 0; i < search->cluster->brokers_count && !is_held; i++) {
+        const struct describe_cluster_response *response;
+        struct pst_error error;
+        struct reply reply;
+        struct str named;
+
+        if (!is_this_machine(keep_choice_text(search->cluster->brokers[i].host)) ||
+            ask_for_registry(search, search->cluster->brokers[i].broker_id, time_for_one_try_ms(search),
+                             &reply, &error) != 0)
+            continue;
+        response = reply.message;
+        is_held = search->is_named && response->node_id < 0;
+        for (struct str rest = str_items(response->registry_urls); str_next_item(&rest, &named);)
+            is_held |= has_same_port(named, str_of(url));
+        reply_free(&reply);
+    }
+    return is_held;
+}
+
+/* Without TLS, anyone on the way to a broker could have named the URL. */
+static bool may_carry_password(const struct registry_search *search, const char *url)
+{
+    const char *host = host_of_address(str_of(url));
+
+    if (text_starts_with(url, "https://"))
+        return search->is_encrypted || search->is_named || is_bootstrap_host(search, host) ||
+               is_this_machine(host);
+    return is_this_machine(host) && (!search->is_encrypted || is_port_of_local_broker(search, url));
+}
+
+static bool refuse_password(const char *url)
+{
+    if (text_starts_with(url, "https://"))
+        return refuse_registry(
+            true, url,
+            "it needs a login, and its address came over a connection without TLS; add its "
+            "host to bootstrap.servers");
     return refuse_registry(true, url,
                            "it needs a login, which would travel without TLS; give the broker "
                            "penstock.http.listener=https://:9644");
@@ -324,8 +381,10 @@ static bool refuse_clear_text(const char *url)
 static bool is_usable_brokers_url(struct registry_search *search, const char *url, bool *ret_needs_login)
 {
     if (is_loopback_name(host_of_address(str_of(url))) && !has_broker_on_this_machine(search))
-        return refuse_registry(
-            true, url, "the broker serves it only to its own machine; change its penstock.http.listener");
+        return refuse_registry(true, url,
+                               "the broker serves it only to its own machine; change its "
+                               "penstock.http.listener%s",
+                               search->is_encrypted ? " to https://:9644" : "");
     return is_registry_of_cluster(search, url, ret_needs_login);
 }
 
@@ -337,12 +396,12 @@ static bool has_own_login(const struct registry_settings *settings)
            (settings->urls != NULL && strchr(settings->urls, '@') != NULL);
 }
 
-static void use_verified_registry(const struct registry_search *search, const char *url,
+static void use_verified_registry(const struct registry_search *search, const char *url, bool gets_password,
                                   struct registry_settings *settings)
 {
     settings->trust = search->anonymous.trust;
     settings->keys = search->anonymous.keys;
-    if (!has_own_login(settings) && search->login != NULL && may_carry_password(search, url)) {
+    if (!has_own_login(settings) && search->login != NULL && gets_password) {
         settings->user_info = search->login;
         settings->urls = url; /* the others in the list have proved nothing */
     }
@@ -350,20 +409,20 @@ static void use_verified_registry(const struct registry_search *search, const ch
 
 static bool discover_registry(struct registry_search *search, struct registry_settings *settings)
 {
-    bool needs_login;
+    bool needs_login, gets_password;
 
     for (const char *url; (url = next_brokers_url(search)) != NULL;) {
         if (!is_usable_brokers_url(search, url, &needs_login))
             continue;
-        if (!may_carry_password(search, url) && needs_login &&
-            (search->login != NULL || has_own_login(settings))) {
-            refuse_clear_text(url);
+        gets_password = may_carry_password(search, url);
+        if (!gets_password && needs_login && (search->login != NULL || has_own_login(settings))) {
+            refuse_password(url);
             continue;
         }
-        if (!may_carry_password(search, url))
+        if (!gets_password)
             settings->user_info = settings->token = NULL;
         settings->urls = url;
-        use_verified_registry(search, url, settings);
+        use_verified_registry(search, url, gets_password, settings);
         return true;
     }
     return false;
@@ -388,17 +447,17 @@ static bool looks_built_in(struct registry_search *search, struct str url)
 static bool complete_named_registry(struct registry_search *search, struct registry_settings *settings)
 {
     struct str item;
-    bool needs_login;
+    bool needs_login, gets_password;
 
     for (struct str rest = str_of(settings->urls); str_next_item(&rest, &item);) {
         const char *url = keep_choice_text(item);
 
         if (!looks_built_in(search, item) || !is_registry_of_cluster(search, url, &needs_login))
             continue;
-        if (needs_login && search->login != NULL && !has_own_login(settings) &&
-            !may_carry_password(search, url))
-            return refuse_clear_text(url);
-        use_verified_registry(search, url, settings);
+        gets_password = may_carry_password(search, url);
+        if (needs_login && search->login != NULL && !has_own_login(settings) && !gets_password)
+            return refuse_password(url);
+        use_verified_registry(search, url, gets_password, settings);
         return true;
     }
     /* Without the brokers' CA and login, a request would only fail for a misleading reason. */
@@ -436,7 +495,9 @@ const char *cli_registry_refusal(void)
 int cli_report_missing_registry(const struct cli *cli)
 {
     if (cli_registry_refusal() == NULL)
-        return cli_usage(cli, "this needs a schema registry, and the broker names none; add --registry URL");
+        return cli_usage(
+            cli, "this needs a schema registry, and the broker names none; add --registry URL, which for a "
+                 "Penstock before 2.0.0 is usually http://HOST:9644/registry");
     if (registry_choice.broker_failure.code != 0)
         cli_report_no_connection(cli, &registry_choice.broker_failure);
     else
@@ -455,7 +516,10 @@ void cli_list_registries(const struct cli *cli, struct buf *to)
             bool is_local =
                 !text_starts_with(url, "https://") || is_loopback_name(host_of_address(str_of(url)));
 
+            /* Beside a broker with TLS, a plain port is likely to get TLS later, which would outdate the URL.
+             */
             if ((is_local && !is_loopback_name(first_bootstrap_host(&search))) ||
+                (search.is_encrypted && !text_starts_with(url, "https://")) ||
                 !may_carry_password(&search, url) || !is_usable_brokers_url(&search, url, &needs_login))
                 continue;
             buf_printf(to, "%s%s", to->length > 0 ? "," : "", url);

@@ -2,8 +2,8 @@
  *
  * Without a URL in the settings, a command uses a registry that a broker names, and that has the cluster's
  * id. Such a registry also gets the CA, the certificate and the password of the Kafka connection, and so does
- * one in the settings that proves to be the cluster's. A password travels only over HTTPS, or within this
- * machine if the Kafka connection has no TLS either. */
+ * one in the settings that proves to be the cluster's. A password leaves this machine only over HTTPS, and
+ * only for a host that the user has named, or a broker over TLS. */
 #ifndef PENSTOCK_CLIENT_CLI_CORE_REGISTRY_CHOICE_H
 #define PENSTOCK_CLIENT_CLI_CORE_REGISTRY_CHOICE_H
 

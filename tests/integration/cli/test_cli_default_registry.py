@@ -75,10 +75,10 @@ def a_broker_without_a_registry_is_read_as_before() -> None:
         broker.stop()
 
 
-def a_password_needs_tls_if_kafka_has_it() -> None:
+def a_password_without_tls_goes_only_to_the_brokers_own_port() -> None:
     secured.start()
-    for flags in ADMIN, ADMIN + REGISTRY:
-        penstock("schemas list" + flags, status=1, says="would travel without TLS")
+    for flags in "", REGISTRY, " -r http://localhost:9644/registry/":
+        penstock("schemas list" + ADMIN + flags)
     password = json.loads(Path(TMP, "safe/admin.json").read_text())["sasl_plain_password"]
     penstock("schemas list -X basic.auth.user.info=admin:" + password + ADMIN + REGISTRY)
     penstock("users create early --client-files early" + ADMIN)
@@ -103,7 +103,8 @@ def an_application_needs_only_its_files() -> None:
     assert b"WARN   registry" in penstock("doctor -X schema.registry.url=https://%s:9645/registry" % host + SHOP)
 
     secured.restart_with("penstock.registry.listener=https://:8081")
-    penstock("users create shop --client-files shop" + ADMIN, says="had a password")
+    screen = on_terminal(9093, "users", "create", "shop", "--client-files", TMP + "/shop", "-F", TMP + "/safe/admin.properties")
+    assert "had a password" in screen and "the schema registry is at https://%s:8081," % host in screen, screen
     assert "schema.registry.url=https://%s:8081\n" % host in Path(TMP, "shop/shop.properties").read_text()
     for flags in SHOP, SHOP + " -X schema.registry.url=":
         assert content("sales", "-s value=avro" + flags) == b"7\n7\n"
@@ -117,12 +118,13 @@ def another_machine_finds_it_too() -> None:
         wait_for(lambda: os.readlink("/proc/%d/ns/net" % machine.pid) != os.readlink("/proc/thread-self/ns/net"), "the second network")
         there = ["nsenter", "-t", str(machine.pid), "-n"]
 
-        def consume() -> subprocess.CompletedProcess:
+        def consume(flags: str = "") -> subprocess.CompletedProcess:
             """The machines are linked only meanwhile, because a broker may take default ports only in a network without routes."""
             subprocess.check_call("ip link add near type veth peer name far netns %d && ip link set near up && ip route add 192.0.2.2 dev near"
                                   % machine.pid, shell=True)
             subprocess.check_call([*there, "sh", "-c", "ip address add 192.0.2.2/24 dev far && ip link set far up && ip link set lo up"])
-            done = subprocess.run([*there, PROGRAM, *"consume sales -o beginning -e -s value=avro -F shop.properties -X schema.registry.url=".split()],
+            done = subprocess.run([*there, PROGRAM, *"consume sales -o beginning -e -s value=avro -F shop.properties -X schema.registry.url=".split(),
+                                   *flags.split()],
                                   cwd=TMP + "/shop", capture_output=True, text=True, timeout=60)
             subprocess.check_call(["ip", "link", "delete", "near"])
             return done
@@ -130,6 +132,15 @@ def another_machine_finds_it_too() -> None:
         assert consume().stdout == "7\n7\n"
         secured.restart_with()
         assert "serves it only to its own machine" in consume().stderr
+        secured.restart_with("penstock.http.listener=http://:9644")
+        assert "would travel without TLS" in consume().stderr
+
+        subprocess.check_call("ip address add 192.0.2.3/32 dev lo", shell=True)
+        secured.restart_with("listeners=SASL_PLAINTEXT://:9093", "advertised.listeners=SASL_PLAINTEXT://%s:9093" % HOST,
+                             "security.inter.broker.protocol=SASL_PLAINTEXT", "penstock.http.listener=https://:9644")
+        plain = "-X security.protocol=SASL_PLAINTEXT -X schema.registry.ssl.truststore.location=ca.pem -b "
+        assert "its address came over a connection without TLS" in consume(plain + "192.0.2.3:9093").stderr
+        assert consume(plain + HOST + ":9093").stdout == consume(plain + "192.0.2.3:9093 -r https://%s:9644/registry" % HOST).stdout == "7\n7\n"
 
 
 def an_address_of_another_cluster_is_not_used() -> None:
@@ -171,6 +182,6 @@ host = HOST if os.geteuid() == 0 and subprocess.run(PREPARE, shell=True, capture
 os.environ |= {"PENSTOCK_BROKER": "127.0.0.1:9092", "no_proxy": "*"}
 penstock("certs safe --user admin --host " + host)
 secured = SecuredBroker("safe")
-run(each_broker_names_its_own_registry, a_broker_without_a_registry_is_read_as_before, a_password_needs_tls_if_kafka_has_it,
-    an_application_needs_only_its_files, another_machine_finds_it_too, secured.stop, an_address_of_another_cluster_is_not_used,
-    a_certificate_is_a_login_too)
+run(each_broker_names_its_own_registry, a_broker_without_a_registry_is_read_as_before,
+    a_password_without_tls_goes_only_to_the_brokers_own_port, an_application_needs_only_its_files, another_machine_finds_it_too, secured.stop,
+    an_address_of_another_cluster_is_not_used, a_certificate_is_a_login_too)
