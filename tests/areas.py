@@ -97,7 +97,8 @@ AREAS = {
     "queue": Area("""broker/services/queue protocol/ops/*.[ch] protocol/ops/growth protocol/ops/queue protocol/ops/redrive protocol/ops/scheduled
                   client/cli/ops""",
                   """*/test_http_queue* */test_queue* */test_redrive* */test_scheduled.py */test_route_* */test_apply.py fuzz/fuzz_receipt.c
-                  fuzz/fuzz_redrive.c */test_release_http.py */test_shared_operations* */test_job_cost.py */test_repeated_sends.py"""),
+                  fuzz/fuzz_redrive.c */test_release_http.py */test_shared_operations* */test_job_cost.py */test_repeated_sends.py
+                  */test_outbox_recipe.py"""),
     "relay": Area("broker/services/relay", "integration/relay sim/broker */test_relay_parts.c */test_copying.c */test_scheduling.c fuzz/fuzz_relay.c"),
     "schemas": Area("broker/services/schemas client/cli/schemas", "integration/registry */test_route_* */test_release_http.py fuzz/fuzz_schema_records.c"),
     "tier": Area("broker/services/tier", BUCKET + "*/test_tiered.py */test_crash_tiered.c */test_queue_disks.py fuzz/fuzz_tier_*"),

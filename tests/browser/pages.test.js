@@ -77,6 +77,7 @@ const PAGES = {
   'groups/nightly-export': 'Committed',
   'groups/mail': 'Held by members',
   'groups/nightly-export/reset': 'Preview',
+  'groups/nightly-export/skip': 'Show the record',
   transactions: 'checkout-3',
   security: 'alice',
   'security/acls': 'no authorizer',
