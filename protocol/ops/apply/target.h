@@ -30,9 +30,9 @@ MUST_CHECK bool apply_target_read(struct apply_target *target, unsigned kinds,
 /* Asks whether the cluster would make the changes, and reports those that it refuses.  Changes nothing. */
 void apply_target_validate(struct apply_target *target, const struct apply_plan *plan);
 /* Makes and reports the changes in order, except for conflicts, and returns whether all have succeeded.
- * Neighbors that do not depend on each other share a request.  It ends at a missing response, or after a
- * request with a failed ACL.  After a request with any failure, it adds no more partitions, and deletes no
- * topic, ACL or quota. */
+ * Neighbors that do not depend on each other share a request.  It ends after a request with a failed ACL, or
+ * without a response, whose changes it all reports as NETWORK_EXCEPTION.  After a request with any failure,
+ * it adds no more partitions, and deletes no topic, ACL or quota. */
 MUST_CHECK bool apply_target_change(struct apply_target *target, const struct apply_plan *plan);
 /* A filter that equals the file's may not be in force yet, if its change has failed.  Waits briefly for the
  * topics that both lists have, and returns false, with a text in `problem`, if a partition has not confirmed

@@ -23,6 +23,7 @@
 #include <stdlib.h>
 
 #define NO_RESPONSE            KAFKA_NETWORK_EXCEPTION
+#define NOT_TRIED              KAFKA_OPERATION_NOT_ATTEMPTED
 #define LINK_ATTEMPTS          20
 #define LINK_PAUSE_MS          100
 /* A request stays short enough for its timeout. */
@@ -52,6 +53,16 @@ struct apply_step {
 static bool lack_apply_memory(struct apply_target *target)
 {
     apply_target_note_error(target, NO_RESPONSE, str_of("out of memory"));
+    return false;
+}
+
+static bool send_change_request(struct apply_target *target, int16_t api_key, int16_t version, void *request,
+                                void *ret_response)
+{
+    if (apply_target_send(target, api_key, version, request, ret_response))
+        return true;
+    if (!target->validate_only)
+        buf_append_text(&target->problem, "; the change may have been made anyway");
     return false;
 }
 
@@ -95,7 +106,7 @@ static bool send_topic_creations(struct apply_target *target, struct apply_step 
             topic->configs[k - 1].value = changes[k].item->value;
         }
     }
-    if (!apply_target_send(target, API_CREATE_TOPICS, 5, &request, &response))
+    if (!send_change_request(target, API_CREATE_TOPICS, 5, &request, &response))
         return false;
     for (int32_t i = 0; i < response.topics_count; i++)
         set_named_result(steps, count, response.topics[i].name, response.topics[i].error_code,
@@ -103,24 +114,24 @@ static bool send_topic_creations(struct apply_target *target, struct apply_step 
     return true;
 }
 
+/* The checks end at the first refusal, because each would wait anew for a cluster that does not respond. */
 static bool send_topic_growth(struct apply_target *target, struct apply_step *steps, size_t count)
 {
     struct create_partitions_request request = {.timeout_ms = target->timeout_ms,
                                                 .validate_only = target->validate_only};
     struct create_partitions_response response;
     char problem[GROWTH_PROBLEM_BYTES];
+    enum kafka_error error = KAFKA_NONE;
 
     if (!MESSAGE_ARRAY(target->arena, request.topics, count))
         return lack_apply_memory(target);
     request.topics_count = 0;
     for (size_t i = 0; i < count; i++) {
         const struct apply_item *item = steps[i].changes->item;
-        enum kafka_error error = topic_growth_check(target->sender, item->topic, item->partitions, problem);
 
-        if (error == NO_RESPONSE) {
-            apply_target_note_error(target, error, str_of(problem));
-            return false;
-        }
+        error = error == KAFKA_NONE
+                    ? topic_growth_check(target->sender, item->topic, item->partitions, problem)
+                    : NOT_TRIED;
         if (error != KAFKA_NONE)
             set_step_result(&steps[i], error, str_of(arena_printf(target->arena, "%s", problem)));
         else
@@ -129,7 +140,7 @@ static bool send_topic_growth(struct apply_target *target, struct apply_step *st
     }
     if (request.topics_count == 0)
         return true;
-    if (!apply_target_send(target, API_CREATE_PARTITIONS, 2, &request, &response))
+    if (!send_change_request(target, API_CREATE_PARTITIONS, 2, &request, &response))
         return false;
     for (int32_t i = 0; i < response.results_count; i++)
         set_named_result(steps, count, response.results[i].name, response.results[i].error_code,
@@ -146,7 +157,7 @@ static bool send_topic_deletions(struct apply_target *target, struct apply_step 
         return lack_apply_memory(target);
     for (size_t i = 0; i < count; i++)
         request.topic_names[i] = steps[i].changes->item->topic;
-    if (!apply_target_send(target, API_DELETE_TOPICS, 4, &request, &response))
+    if (!send_change_request(target, API_DELETE_TOPICS, 4, &request, &response))
         return false;
     for (int32_t i = 0; i < response.responses_count; i++)
         set_named_result(steps, count, response.responses[i].name, response.responses[i].error_code,
@@ -178,7 +189,7 @@ static bool send_setting_changes(struct apply_target *target, struct apply_step 
             resource->configs[k].value = is_deletion ? str_null() : changes[k].item->value;
         }
     }
-    if (!apply_target_send(target, API_INCREMENTAL_ALTER_CONFIGS, 1, &request, &response))
+    if (!send_change_request(target, API_INCREMENTAL_ALTER_CONFIGS, 1, &request, &response))
         return false;
     for (int32_t i = 0; i < response.responses_count; i++)
         set_named_result(steps, count, response.responses[i].resource_name, response.responses[i].error_code,
@@ -205,7 +216,7 @@ static bool send_acl_creations(struct apply_target *target, struct apply_step *s
                                                       .operation = acl->operation,
                                                       .permission_type = acl->permission};
     }
-    if (!apply_target_send(target, API_CREATE_ACLS, 2, &request, &response))
+    if (!send_change_request(target, API_CREATE_ACLS, 2, &request, &response))
         return false;
     for (size_t i = 0; i < count && response.results_count == request.creations_count; i++)
         set_step_result(&steps[i], response.results[i].error_code, response.results[i].error_message);
@@ -230,7 +241,7 @@ static bool send_acl_deletions(struct apply_target *target, struct apply_step *s
                                                                  .operation = acl->operation,
                                                                  .permission_type = acl->permission};
     }
-    if (!apply_target_send(target, API_DELETE_ACLS, 2, &request, &response))
+    if (!send_change_request(target, API_DELETE_ACLS, 2, &request, &response))
         return false;
     for (size_t i = 0; i < count && response.filter_results_count == request.filters_count; i++) {
         const struct delete_acls_response_filter_result *result = &response.filter_results[i];
@@ -295,7 +306,7 @@ static bool send_quota_changes(struct apply_target *target, struct apply_step *s
                                                              .value = changes[k].item->rate,
                                                              .remove = changes[k].action == APPLY_DELETE};
     }
-    if (!apply_target_send(target, API_ALTER_CLIENT_QUOTAS, 0, &request, &response))
+    if (!send_change_request(target, API_ALTER_CLIENT_QUOTAS, 0, &request, &response))
         return false;
     for (int32_t k = 0; k < response.entries_count; k++)
         for (size_t i = 0; i < count; i++)
@@ -556,7 +567,7 @@ static size_t list_request_steps(const struct apply_change *changes, size_t left
 static void report_apply_step(struct apply_target *target, struct apply_step *step, enum kafka_error error)
 {
     step->error = error;
-    for (size_t i = 0; i < (error == KAFKA_NONE ? step->count : 1); i++)
+    for (size_t i = 0; error != NOT_TRIED && i < (error == KAFKA_NONE ? step->count : 1); i++)
         target->report(target, &step->changes[i], error);
 }
 
@@ -576,7 +587,8 @@ static bool make_steps(struct apply_target *target, struct apply_step *steps, si
     arena_clear(target->arena);
     buf_reset(&target->problem);
     if (count > 1 && !sender_of_step(steps->changes)(target, steps, count)) {
-        report_apply_step(target, steps, NO_RESPONSE);
+        for (struct apply_step *step = steps; step < steps + count; step++)
+            report_apply_step(target, step, step->has_result ? note_step_result(target, step) : NO_RESPONSE);
         return false;
     }
     for (struct apply_step *step = steps; count > 1 && step < steps + count; step++) {
