@@ -17,12 +17,42 @@
 #define LIMIT_LIST_BYTES   3000
 #define LIMIT_TOPICS_SHOWN 10
 
-/* ---- the disks, and what a new limit deletes ---- */
+/* ---- what a topic keeps on one broker ---- */
 
 static bool is_true_value(struct setting_value value)
 {
     return str_is_word(properties_trim(value.text), "true");
 }
+
+struct keeping {
+    struct setting_value value[RULE_COUNT];
+    int64_t limit[RULE_COUNT]; /* of the rules that are numbers */
+    bool deletes, compacts, is_tiered;
+    bool counts_from_arrival; /* the built-in retention also keeps records with old timestamps */
+    bool is_spared;           /* by the disk limit */
+};
+
+static struct keeping keeping_of(const struct survey *survey, const struct surveyed_broker *broker,
+                                 const struct surveyed_topic *topic, bool is_after)
+{
+    struct keeping it;
+
+    for (int i = 0; i < RULE_COUNT; i++) {
+        it.value[i] = survey_setting(survey, broker, topic, keep_rule_names[i], is_after);
+        if (!str_parse_i64(properties_trim(it.value[i].text), &it.limit[i]) || it.limit[i] < (i == RULE_TTL))
+            it.limit[i] = NO_LIMIT;
+    }
+    it.counts_from_arrival = it.value[RULE_AGE].source == FROM_DEFAULT;
+    it.deletes = str_list_has(it.value[RULE_POLICY].text, STR_LITERAL("delete"));
+    it.compacts = str_list_has(it.value[RULE_POLICY].text, STR_LITERAL("compact"));
+    it.is_tiered = is_true_value(it.value[RULE_TIERING]) && !it.compacts;
+    it.is_spared = it.is_tiered || it.compacts || !it.deletes || is_true_value(it.value[RULE_DEAD_LETTERS]) ||
+                   disk_limit_spares(it.limit[RULE_AGE], it.limit[RULE_SIZE]) || topic->layout->is_internal ||
+                   (topic->is_promoted && !is_after);
+    return it;
+}
+
+/* ---- the disks, and what a new limit deletes ---- */
 
 static int compare_surveyed_name(const void *name, const void *topic)
 {
@@ -132,6 +162,18 @@ static void describe_surveyed_dirs(struct survey *survey, struct surveyed_broker
         broker->dirs = response;
 }
 
+/* A broker visits all its partitions to describe its disks, and apply makes a plan for each of its topics. */
+static bool needs_surveyed_dirs(const struct survey *survey, const struct surveyed_broker *broker)
+{
+    struct keeping after;
+
+    if (survey->level != FROM_TOPIC)
+        return true;
+    after = keeping_of(survey, broker, survey->topics, true);
+    return after.limit[RULE_SIZE] != NO_LIMIT ||
+           (keeping_of(survey, broker, survey->topics, false).is_spared && !after.is_spared);
+}
+
 void survey_disks(struct survey *survey, struct surveyed_broker *broker)
 {
     struct str value = survey_option(survey, broker, STR_LITERAL(DISK_LIMIT_KEY), true).text;
@@ -143,7 +185,8 @@ void survey_disks(struct survey *survey, struct surveyed_broker *broker)
     survey->plan->resumes_cleanup |= broker->resumes;
     is_planned = (changes_disk_limit(survey) || broker->resumes) && disk_limit_parse(value, &limit) &&
                  disk_limit_is_set(limit);
-    describe_surveyed_dirs(survey, broker, is_planned ? value : str_null());
+    if (needs_surveyed_dirs(survey, broker))
+        describe_surveyed_dirs(survey, broker, is_planned ? value : str_null());
     is_known = broker->dirs != NULL;
     for (int32_t i = 0; broker->dirs != NULL && i < broker->dirs->results_count; i++) {
         const struct describe_log_dirs_response_result *dir = &broker->dirs->results[i];
@@ -164,35 +207,7 @@ void survey_disks(struct survey *survey, struct surveyed_broker *broker)
                 broker->id);
 }
 
-/* ---- what a topic keeps on one broker ---- */
-
-struct keeping {
-    struct setting_value value[RULE_COUNT];
-    int64_t limit[RULE_COUNT]; /* of the rules that are numbers */
-    bool deletes, compacts, is_tiered;
-    bool counts_from_arrival; /* the built-in retention also keeps records with old timestamps */
-    bool is_spared;           /* by the disk limit */
-};
-
-static struct keeping keeping_of(const struct survey *survey, const struct surveyed_broker *broker,
-                                 const struct surveyed_topic *topic, bool is_after)
-{
-    struct keeping it;
-
-    for (int i = 0; i < RULE_COUNT; i++) {
-        it.value[i] = survey_setting(survey, broker, topic, keep_rule_names[i], is_after);
-        if (!str_parse_i64(properties_trim(it.value[i].text), &it.limit[i]) || it.limit[i] < (i == RULE_TTL))
-            it.limit[i] = NO_LIMIT;
-    }
-    it.counts_from_arrival = it.value[RULE_AGE].source == FROM_DEFAULT;
-    it.deletes = str_list_has(it.value[RULE_POLICY].text, STR_LITERAL("delete"));
-    it.compacts = str_list_has(it.value[RULE_POLICY].text, STR_LITERAL("compact"));
-    it.is_tiered = is_true_value(it.value[RULE_TIERING]) && !it.compacts;
-    it.is_spared = it.is_tiered || it.compacts || !it.deletes || is_true_value(it.value[RULE_DEAD_LETTERS]) ||
-                   disk_limit_spares(it.limit[RULE_AGE], it.limit[RULE_SIZE]) || topic->layout->is_internal ||
-                   (topic->is_promoted && !is_after);
-    return it;
-}
+/* ---- what a topic loses ---- */
 
 /* The other causes of a loss follow the rules. */
 enum { CAUSE_RESUMING = RULE_COUNT, CAUSE_LIMIT };
