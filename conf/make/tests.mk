@@ -210,7 +210,7 @@ check-cluster: all examples $(BUILD)/penstockd-faults ## inject faults under loa
 	tests/cluster/run --build $(BUILD) $(CLUSTER_ARGS)
 
 SCENARIOS ?=
-check-scenarios: all $(CORE)/penstockd $(BUILD)/penstockd-faults $(BUILD)/store-driver $(STATIC) ## run the cluster scenarios tests/cluster/scenarios/test_*.py, or those named in SCENARIOS
+check-scenarios: all examples $(CORE)/penstockd $(BUILD)/penstockd-faults $(BUILD)/store-driver $(STATIC) ## run the cluster scenarios tests/cluster/scenarios/test_*.py, or those named in SCENARIOS
 	tests/run --jobs 1 --timeout 1800 --build $(BUILD) --only cluster $(SCENARIOS)
 
 .PHONY: check-deploy
