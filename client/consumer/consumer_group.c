@@ -545,8 +545,7 @@ pst_err_t pst_consumer_subscribe_pattern(struct pst_consumer *consumer, const ch
     return subscribe(consumer, &args, on_rebalance, arg, error);
 }
 
-/* Returns false if the deadline passes first.  Otherwise sets the error of a last commit in the background.
- */
+/* Returns false if the deadline passes first.  *ret is the error of the last commit. */
 static bool await_leave(struct pst_consumer *consumer, int64_t deadline_us, struct pst_error *ret)
 {
     bool has_left;

@@ -202,8 +202,7 @@ static pst_err_t collect_txn_call(struct pst_producer *producer, int64_t deadlin
     return PST_ERR_NONE;
 }
 
-/* `to` is TRANSACTION_FLUSHING or TRANSACTION_ABORTING.  Such a call can replace a commit that is flushing.
- */
+/* `to` is TRANSACTION_FLUSHING or TRANSACTION_ABORTING.  An abort can replace a commit that is flushing. */
 static pst_err_t end_open_transaction(struct pst_producer *producer, enum transaction_state to,
                                       int64_t deadline_us, struct pst_error *error)
 {

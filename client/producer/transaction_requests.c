@@ -53,8 +53,7 @@ static void fail_commit(struct pst_producer *producer, pst_err_t code, const cha
 {
     struct transaction *transaction = &producer->transaction;
 
-    if (pst_err_is_retriable(code) ||
-        error_is_refusal(code)) { /* only another attempt can tell the outcome */
+    if (pst_err_is_retriable(code) || error_is_refusal(code)) { /* only a repeat can tell the outcome */
         end_transaction_call(producer, code, text);
         return;
     }
@@ -289,8 +288,7 @@ static void explain_step_error(const struct step_request *sent, pst_err_t code, 
 
     if (step != TXN_STEP_OFFSETS)
         code = transaction_coordinator_error(code);
-    else if (code ==
-             KAFKA_PRODUCER_FENCED) /* the abort finds out whether the transaction has only timed out */
+    else if (code == KAFKA_PRODUCER_FENCED) /* the abort finds out whether it has only timed out */
         code = KAFKA_INVALID_PRODUCER_EPOCH;
     error_set(ret, code, "%.100s: %s",
               step == TXN_STEP_OFFSETS ? sent->offsets->group.group_id : transaction_steps[step].name,
@@ -300,8 +298,7 @@ static void explain_step_error(const struct step_request *sent, pst_err_t code, 
                   "the transaction cannot be aborted, because its commit may have succeeded");
     if (step != TXN_STEP_OFFSETS || code != KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
         return;
-    for (size_t i = 0; i < sent->offsets->count;
-         i++) { /* otherwise the coordinator's metadata may be stale */
+    for (size_t i = 0; i < sent->offsets->count; i++) { /* if all exist, the coordinator is only behind */
         const struct pst_commit *it = &sent->offsets->commits[i];
 
         if (partition_is_missing(&producer->client->cluster, it->topic, it->partition)) {
@@ -344,9 +341,12 @@ static void on_step_response(struct request *request, pst_err_t code, const char
     producer_pump(producer);
 }
 
-static void on_coordinator_found(struct pst_producer *producer, const struct coordinator *coordinator,
-                                 pst_err_t code, const char *text)
+void transaction_coordinator_found(struct coordinator *coordinator, pst_err_t code, const char *text)
 {
+    struct pst_producer *producer =
+        coordinator->kind == COORDINATES_GROUP
+            ? CONTAINER_OF(coordinator, struct pst_producer, transaction.group_coordinator)
+            : CONTAINER_OF(coordinator, struct pst_producer, transaction.coordinator);
     struct transaction *transaction = &producer->transaction;
     bool is_awaited = transaction->step != TXN_STEP_NONE && !transaction->is_requesting &&
                       coordinator == coordinator_of_step(transaction);
@@ -358,16 +358,6 @@ static void on_coordinator_found(struct pst_producer *producer, const struct coo
     else if (code != PST_ERR_NONE && coordinator == &transaction->coordinator)
         transaction_handle_error(producer, code, text);
     producer_pump(producer);
-}
-
-void transaction_coordinator_found(struct coordinator *coordinator, pst_err_t code, const char *text)
-{
-    struct transaction *transaction = coordinator->kind == COORDINATES_GROUP
-                                          ? CONTAINER_OF(coordinator, struct transaction, group_coordinator)
-                                          : CONTAINER_OF(coordinator, struct transaction, coordinator);
-
-    on_coordinator_found(CONTAINER_OF(transaction, struct pst_producer, transaction), coordinator, code,
-                         text);
 }
 
 /* ---- sending ---- */

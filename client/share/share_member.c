@@ -176,8 +176,7 @@ static void share_coordinator_found(struct coordinator *coordinator, pst_err_t c
 
     if (code != PST_ERR_NONE)
         report_share_group_error(consumer, code, str_of(text));
-    share_client_notify(
-        consumer); /* in an outage too, an event loop has to poll, or the member never joins */
+    share_client_notify(consumer); /* an event loop has to poll in an outage too, to stay a member */
     share_client_pump_at(consumer, 0);
 }
 

@@ -71,9 +71,10 @@ PST_PUBLIC pst_err_t pst_share_acknowledge(struct pst_share_consumer *consumer,
 #define PST_DELAY_MAX_MS  604800000 /* seven days */
 
 /* Like pst_share_acknowledge with PST_ACK_RELEASE or PST_ACK_REJECT, for a record whose processing has
- * failed. If that makes it a dead letter, the letter has the first 1,000 bytes of `reason`, which is copied
- * and may be NULL.  A released record comes again after delay_ms; a rejection takes only PST_DELAY_DEFAULT.
- * Each such record costs a request of its own.
+ * failed.  `reason` is copied and may be NULL.  Its first 1,000 bytes go into the job's state and its dead
+ * letter.  A release counts as an attempt.  Unless that was the last, the record comes again after delay_ms,
+ * also if the broker restarts.  A rejection takes only PST_DELAY_DEFAULT.  Each failed record costs a
+ * request.
  *
  * Apache Kafka ignores the reason.  It cannot delay a record, nor can Penstock 1, so with them a delay
  * returns PST_ERR_UNSUPPORTED and changes nothing. */

@@ -16,6 +16,7 @@
 static struct stage *stage;
 static struct pst_client *admin;
 static char input[64], output[64]; /* the input's name is also the group's */
+static char id_setting[96];        /* of the newest member */
 static struct pst_error error;
 
 static int open_stage(void **state)
@@ -109,11 +110,11 @@ static void make_topics(int32_t partitions)
 
 static struct pst_client *open_member_client(const char *first, const char *second)
 {
-    char group[80], id[96];
+    char group[80];
 
     snprintf(group, sizeof group, "group.id=%s", input);
-    snprintf(id, sizeof id, "transactional.id=%s", topic_name());
-    return client_open(stage, group, id, "request.timeout.ms=600000", "delivery.timeout.ms=700000",
+    snprintf(id_setting, sizeof id_setting, "transactional.id=%s", topic_name());
+    return client_open(stage, group, id_setting, "request.timeout.ms=600000", "delivery.timeout.ms=700000",
                        "auto.commit.interval.ms=600000", "heartbeat.interval.ms=20", "retry.backoff.ms=5",
                        "retry.backoff.max.ms=20", "reconnect.backoff.ms=5", "reconnect.backoff.max.ms=20",
                        "fetch.max.wait.ms=10", first, second, NULL);
@@ -329,6 +330,61 @@ static void a_rebalance_fails_a_commit_whose_offsets_are_late(void **state)
     COLLECT(0, &service, rewind_service(&service));
     expect_copies(0);
     finish(&service, RECORDS);
+}
+
+/* The steps at which a commit can wait. */
+static const int commit_api_keys[] = {API_PRODUCE, API_TXN_OFFSET_COMMIT, API_END_TXN};
+
+static void a_pending_commit_outlasts_a_kill_of_the_broker(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 3; i++) {
+        struct service service = start_blocked_commit(commit_api_keys[i]);
+
+        daemon_kill(stage->daemon);
+        unblock();
+        MUST_FAIL(PST_ERR_TIMED_OUT, commit(&service));
+        stage_restart(stage);
+        COLLECT(0, &service, commit(&service));
+        finish(&service, RECORDS - 2);
+    }
+}
+
+static void a_newer_producer_fences_a_pending_commit(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 3; i++) {
+        struct service service = start_blocked_commit(commit_api_keys[i]);
+        struct pst_client *other = client_open(stage, id_setting, "retry.backoff.ms=5", NULL);
+        struct pst_producer *newer;
+        pst_err_t code;
+
+        MUST(pst_producer_new(other, NULL, NULL, &newer, &error));
+        MUST(pst_transactions_init(newer, STAGE_WAIT_MS, &error));
+        unblock();
+        while ((code = commit(&service)) == PST_ERR_TIMED_OUT) {
+            await_readable(service.producer_fd);
+            pst_producer_poll(service.producer, NULL);
+        }
+        assert_int_not_equal(code, PST_ERR_NONE);
+        MUST_FAIL(KAFKA_PRODUCER_FENCED, pst_transaction_abort(service.producer, STAGE_WAIT_MS, &error));
+        expect_copies(0);
+        pst_producer_free(newer);
+        pst_client_free(other);
+        stop(&service);
+    }
+}
+
+static void a_commit_that_is_beyond_an_abort_outlasts_its_consumer(void **state)
+{
+    struct service service = start_blocked_commit(API_END_TXN);
+
+    (void)state;
+    pst_consumer_free(service.consumer);
+    service.consumer = NULL;
+    unblock();
+    stop(&service); /* freeing the producer waits for the commit */
+    expect_copies(2);
 }
 
 static void the_descriptor_asks_for_a_repeat_while_marks_are_missing(void **state)
@@ -620,6 +676,9 @@ int main(int argc, char **argv)
         TEST(freeing_the_producer_aborts_a_commit_that_waits),
         TEST(a_record_whose_output_was_refused_during_a_commit_comes_again),
         TEST(a_rebalance_fails_a_commit_whose_offsets_are_late),
+        TEST(a_pending_commit_outlasts_a_kill_of_the_broker),
+        TEST(a_newer_producer_fences_a_pending_commit),
+        TEST(a_commit_that_is_beyond_an_abort_outlasts_its_consumer),
         TEST(the_descriptor_asks_for_a_repeat_while_marks_are_missing),
         TEST(a_commit_waits_for_all_offsets_that_timed_out),
         TEST(revoked_partitions_move_when_their_commit_has_ended),

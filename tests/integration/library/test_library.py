@@ -47,6 +47,14 @@ def the_shared_library_has_its_soname_and_needs_only_what_it_uses():
         assert not re.search(r" (prometheus|workers)_\w+", subprocess.check_output(["nm", os.path.join(BUILD, library)], text=True)), library
 
 
+def bind_declarations(path):
+    """abidw leaves a function without its symbol if it meets a declaration first, and abidiff then ignores its signature."""
+    text = pathlib.Path(path).read_text()
+    for name in set(re.findall(r"<elf-symbol name='(\w+)'", text)) - set(re.findall(r"elf-symbol-id='(\w+)'", text)):
+        text = text.replace("<function-decl name='%s'" % name, "<function-decl name='{0}' mangled-name='{0}' elf-symbol-id='{0}'".format(name))
+    pathlib.Path(path).write_text(text)
+
+
 def programs_linked_with_the_previous_release_go_on_working():
     if shutil.which("abidiff") is None:
         left_out("no abidiff (Debian's abigail-tools): the ABI is not compared")
@@ -57,6 +65,8 @@ def programs_linked_with_the_previous_release_go_on_working():
     now = os.path.join(TMP, "now.abi")  # generated like the baseline
     subprocess.run(["abidw", "--headers-dir", os.path.join(ROOT, "client/include"), "--drop-private-types", "--no-show-locs",
                     "--out-file", now, os.path.join(BUILD, "libpenstock.so.0")], check=True)
+    bind_declarations(baseline)
+    bind_declarations(now)
     harmless = pathlib.Path(TMP, "harmless")
     harmless.write_text("".join("[suppress_type]\ntype_kind = struct\nname = %s\nhas_data_member_inserted_at = end\n" % name for name in MAY_GROW) +
                         "".join("[suppress_type]\ntype_kind = struct\nname = %s\n" % name for name in OPAQUE))
