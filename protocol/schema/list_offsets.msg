@@ -77,6 +77,8 @@ message ListOffsetsResponse response 2 0-11 flexible 6+ {
             MayLackGaps bool 6+ tag 1021 ignorable # the search has not reached FindFrom
             # For WantsUnfinished. The group has looked at no offset from UnseenOffset on; -1: not understood.
             UnseenOffset int64 6+ tag 1030 default -1 ignorable
+            MayBeDropped bool 6+ tag 1032 ignorable # if FindFrom is finished: perhaps without an attempt
+            MayBeGivenUp bool 6+ tag 1033 ignorable # or perhaps with a dead letter
             Unfinished []ListOffsetsUnfinishedRange 6+ tag 1031 ignorable { # the first ones that reach FindFrom
                 FirstOffset int64 6+
                 LastOffset int64 6+

@@ -19,6 +19,7 @@ message ReadShareGroupStateResponse response 84 0 flexible 0+ {
             StateEpoch int32 0+
             StartOffset int64 0+
             WriterEpoch int32 0+ tag 1000 default -1 ignorable # a Penstock extension: see struct share_state_item
+            Unaccepted []int64 0+ tag 1001 ignorable # another: see struct unaccepted
             StateBatches []StateBatch 0+ {
                 FirstOffset int64 0+
                 LastOffset int64 0+

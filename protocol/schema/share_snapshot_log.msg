@@ -13,6 +13,7 @@ message ShareSnapshotValue value 0 0 flexible 0+ {
     CreateTimestamp int64 0+
     WriteTimestamp int64 0+
     WriterEpoch int32 0+ tag 1000 default -1 ignorable # a Penstock extension: see struct share_state_item
+    Unaccepted []int64 0+ tag 1001 ignorable # another: see struct unaccepted
     StateBatches []StateBatch 0+ {
         FirstOffset int64 0+
         LastOffset int64 0+

@@ -10,6 +10,7 @@ message ShareUpdateValue value 1 0 flexible 0+ {
     StartOffset int64 0+
     DeliveryCompleteCount int32 0+ tag 0 default -1
     WriterEpoch int32 0+ tag 1000 default -1 ignorable # a Penstock extension: see struct share_state_item
+    Unaccepted []int64 0+ tag 1001 ignorable # another: see struct unaccepted
     StateBatches []StateBatch 0+ {
         FirstOffset int64 0+
         LastOffset int64 0+

@@ -8,6 +8,7 @@ message WriteShareGroupStateRequest request 85 0-1 flexible 0+ {
             LeaderEpoch int32 0+
             StartOffset int64 0+
             DeliveryCompleteCount int32 1+ default -1 ignorable
+            Unaccepted []int64 0+ tag 1001 ignorable # a Penstock extension: see struct unaccepted
             StateBatches []StateBatch 0+ {
                 FirstOffset int64 0+
                 LastOffset int64 0+

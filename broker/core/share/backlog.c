@@ -82,7 +82,7 @@ static bool purge_waiting_records(struct share_backlog *backlog, struct share_pa
         backlog->error = KAFKA_OFFSET_NOT_AVAILABLE;
         return false;
     }
-    backlog->purged = in_flight_skip(&share->flight, share->flight.start, offsets.high_watermark - 1);
+    backlog->purged = in_flight_drop(&share->flight, share->flight.start, offsets.high_watermark - 1);
     share_partition_wake(share);
     backlog->wait.wake = end_backlog_item;
     list_init(&backlog->wait.link);

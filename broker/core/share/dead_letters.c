@@ -532,6 +532,7 @@ void dead_letters_send(struct share_partition *share)
     if (share->is_sending_dead_letters)
         return;
     if (share->flight.by_state[RECORD_ARCHIVING] > 0 && !share->group->delivery.has_dead_letters) {
+        unaccepted_add(&share->flight.unaccepted, UNACCEPTED_DROPPED, share->flight.start, share->flight.end);
         losses_add_dropped(share, LOSS_NO_LETTER,
                            in_flight_archive(&share->flight, share->flight.start, share->flight.end - 1));
         share_partition_wake(share);

@@ -41,7 +41,7 @@ void losses_collect_dropped(struct share_partition *share)
 static void skip_lost_offsets(struct share_partition *share, enum share_loss_cause cause, int64_t first,
                               int64_t last)
 {
-    int64_t count = in_flight_skip(&share->flight, first, last);
+    int64_t count = in_flight_drop(&share->flight, first, last);
 
     count_share_loss(share, cause, count);
     share->flight.dropped[CAUSE_UNKNOWN] += count;
@@ -52,6 +52,7 @@ void losses_give_up_removed(struct share_partition *share, int64_t log_start)
     struct in_flight *flight = &share->flight;
     int64_t letters_max = REMOVED_LETTERS_MAX - flight->by_state[RECORD_ARCHIVING];
 
+    unaccepted_limit(&flight->unaccepted, log_start, INT64_MAX);
     if (log_start <= flight->start)
         return;
     /* Nobody can tell any more which of the new offsets would have passed a filter. */

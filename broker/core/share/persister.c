@@ -127,6 +127,9 @@ static void load_in_flight(struct share_partition *share)
     }
     make_due_times_monotonic(share, &sorted);
     in_flight_load(&share->flight, item->start_offset, sorted.at, sorted.count, share->log_end);
+    share->flight.unaccepted =
+        item->unaccepted.count > 0 ? item->unaccepted : unaccepted_below(share->flight.end);
+    unaccepted_limit(&share->flight.unaccepted, 0, share->log_end);
     if (item->start_offset > share->log_end ||
         (sorted.count > 0 && sorted.at[sorted.count - 1].last_offset >= share->log_end))
         share->phase = SHARE_RESETTING;
@@ -350,6 +353,7 @@ void persister_write(struct share_partition *share)
     if (share->is_writing || !(flight->is_dirty || share->needs_write || are_new_locks_due(share)))
         return;
     share->item.start_offset = flight->start;
+    share->item.unaccepted = share->group->is_queue ? flight->unaccepted : (struct unaccepted){0};
     share->item.delivery_complete_count = complete < INT32_MAX ? (int32_t)complete : INT32_MAX;
     share->item.batches = in_flight_take_changes(flight, &share->item.batch_count);
     make_due_times_wall(share);

@@ -198,7 +198,7 @@ static enum pst_status note_one_record(struct record_notes *notes, struct in_fli
 
     if (state != RECORD_ACQUIRED && (state != RECORD_AVAILABLE || !passes)) {
         if (state == RECORD_AVAILABLE)
-            flight->counts->filtered++;
+            flight->counts->filtered += (uint64_t)in_flight_drop(flight, note.offset, note.offset);
         record_notes_pass(notes, flight, note.offset);
         return PST_OK;
     }
@@ -270,7 +270,7 @@ int64_t record_notes_expire(struct record_notes *notes, struct in_flight *flight
         if (note->is_done)
             continue;
         if (note->expires_ms == FILTERED_MS)
-            flight->counts->filtered += (uint64_t)in_flight_skip(flight, note->offset, note->offset);
+            flight->counts->filtered += (uint64_t)in_flight_drop(flight, note->offset, note->offset);
         else if (note->expires_ms <= wall_ms)
             count += in_flight_give_up(flight, note->offset, note->offset, CAUSE_EXPIRED);
         if (!notes->at[i].is_done) /* it is young enough, or a member holds it */

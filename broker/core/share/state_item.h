@@ -2,6 +2,7 @@
 #ifndef PENSTOCK_BROKER_CORE_SHARE_STATE_ITEM_H
 #define PENSTOCK_BROKER_CORE_SHARE_STATE_ITEM_H
 
+#include "broker/core/share/spans/unaccepted.h"
 #include "common/os/mailbox.h"
 #include "common/str.h"
 #include "common/uuid.h"
@@ -41,6 +42,7 @@ struct share_state_item {
     uint32_t batch_count;
     /* After SHARE_STATE_READ: the leader epoch of the last SHARE_STATE_WRITE, or -1 if it is unknown. */
     int32_t writer_epoch;
+    struct unaccepted unaccepted; /* written and read; known only for a queue */
     /* Out: KAFKA_NONE once the result is committed. Otherwise UNKNOWN_TOPIC_OR_PARTITION, one of the errors
      * above, another error of the coordinator, or COORDINATOR_NOT_AVAILABLE if the time ran out or the broker
      * is stopping. After the last, the operation may or may not have been executed. */

@@ -45,6 +45,11 @@ static enum kafka_error initialize_state(struct shard *shard, struct stored_stat
     state->state_epoch = item->state_epoch;
     state->leader_epoch = state->fence_epoch; /* so that the fence survives pruning */
     state->writer_epoch = -1;
+    if (state->start_offset == -1 || item->start_offset == -1)
+        state->unaccepted = (struct unaccepted){0};
+    else
+        unaccepted_add(&state->unaccepted, UNACCEPTED_DROPPED, state->start_offset, item->start_offset);
+    unaccepted_limit(&state->unaccepted, 0, item->start_offset);
     state->start_offset = item->start_offset;
     state->complete_count = item->start_offset == -1 ? -1 : 0;
     stored_state_clear(state);
@@ -109,6 +114,7 @@ static enum kafka_error read_state(struct shard *shard, struct stored_state *sta
     state->is_unread &= item->leader_epoch == -1;
     item->batch_count = copy.count;
     item->writer_epoch = state->writer_epoch;
+    item->unaccepted = state->unaccepted;
     item->state_epoch = state->state_epoch;
     item->start_offset = state->start_offset;
     return KAFKA_NONE;
@@ -136,6 +142,7 @@ static enum kafka_error write_state(struct shard *shard, struct stored_state *st
     if (item->start_offset == start_offset || item->start_offset == -1)
         state->complete_count = item->delivery_complete_count;
     state->writer_epoch = item->leader_epoch;
+    unaccepted_merge(&state->unaccepted, &item->unaccepted);
     state->start_offset = start_offset;
     write_state_change(shard, state, item->batches, item->batch_count);
     return KAFKA_NONE;

@@ -40,7 +40,7 @@ int16_t share_state_api_key(enum share_state_operation operation)
             ((message)->list = arena_array(arena, call->item_count, sizeof *topic)) == NULL)                 \
             return NULL;                                                                                     \
         for (uint32_t i = 0; i < call->item_count; i++, entry++) {                                           \
-            const struct share_state_item *item = &call->items[i];                                           \
+            struct share_state_item *item = &call->items[i];                                                 \
                                                                                                              \
             if (topic == NULL || !uuid_equal(&topic->topic_id, &item->topic_id)) {                           \
                 topic = &(message)->list[(message)->list##_count++];                                         \
@@ -74,6 +74,8 @@ int16_t share_state_api_key(enum share_state_operation operation)
     entry->state_batches = arena_array(arena, item->batch_count, sizeof *entry->state_batches);              \
     if (entry->state_batches == NULL)                                                                        \
         return NULL;                                                                                         \
+    entry->unaccepted = item->unaccepted.bounds;                                                             \
+    entry->unaccepted_count = item->unaccepted.count;                                                        \
     entry->state_batches_count = (int32_t)item->batch_count;                                                 \
     STATE_BATCHES_COPY(entry->state_batches, item->batches, item->batch_count)
 
@@ -193,6 +195,7 @@ bool share_state_read_request(int16_t api_key, const void *body, struct arena *a
             item->leader_epoch = entry->leader_epoch;
             item->start_offset = entry->start_offset;
             item->delivery_complete_count = entry->delivery_complete_count;
+            item->unaccepted = unaccepted_of(entry->unaccepted, entry->unaccepted_count);
             item->batch_count = (uint32_t)entry->state_batches_count;
             item->batches = arena_array(arena, item->batch_count, sizeof *item->batches);
             if (item->batches == NULL)
@@ -252,6 +255,7 @@ void share_state_read_response(struct share_state_call *call, const void *body)
             item->state_epoch = entry->state_epoch;
             item->start_offset = entry->start_offset;
             item->writer_epoch = entry->writer_epoch;
+            item->unaccepted = unaccepted_of(entry->unaccepted, entry->unaccepted_count);
             item->error = read_stored_batches(entry, item);
         });
     default:

@@ -117,6 +117,7 @@ static enum pst_status replay_share_snapshot(struct shard *shard, struct stored_
     state->start_offset = value.start_offset;
     state->complete_count = value.delivery_complete_count;
     state->writer_epoch = value.writer_epoch;
+    state->unaccepted = unaccepted_of(value.unaccepted, value.unaccepted_count);
     state->update_count = 0;
     stored_state_clear(state);
     return replay_state_batches(state, batches, value.state_batches_count);
@@ -141,6 +142,7 @@ static enum pst_status replay_share_update(struct shard *shard, struct stored_st
         state->start_offset = value.start_offset;
     state->complete_count = value.delivery_complete_count;
     state->writer_epoch = value.writer_epoch;
+    state->unaccepted = unaccepted_of(value.unaccepted, value.unaccepted_count);
     state->update_count++;
     return replay_state_batches(state, batches, value.state_batches_count);
 }
@@ -205,6 +207,8 @@ void stored_state_write_snapshot(struct shard *shard, struct stored_state *state
                                          .start_offset = state->start_offset,
                                          .delivery_complete_count = state->complete_count,
                                          .writer_epoch = state->writer_epoch,
+                                         .unaccepted = state->unaccepted.bounds,
+                                         .unaccepted_count = state->unaccepted.count,
                                          .create_timestamp = now_ms,
                                          .write_timestamp = now_ms,
                                          .state_batches_count = (int32_t)state->batches.count};
@@ -228,6 +232,8 @@ void stored_state_write_update(struct shard *shard, struct stored_state *state,
                                        .start_offset = state->start_offset,
                                        .delivery_complete_count = state->complete_count,
                                        .writer_epoch = state->writer_epoch,
+                                       .unaccepted = state->unaccepted.bounds,
+                                       .unaccepted_count = state->unaccepted.count,
                                        .state_batches_count = (int32_t)count};
 
     value.state_batches = arena_array(shard->scratch, count, sizeof *value.state_batches);

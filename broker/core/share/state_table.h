@@ -4,6 +4,7 @@
 
 #include "broker/core/coordinator/shard.h"
 #include "broker/core/share/spans/state_batch.h"
+#include "broker/core/share/spans/unaccepted.h"
 #include "common/hashmap.h"
 
 #define SHARE_GROUP_ID_BYTES_MAX 32767 /* the most that the key of a record holds */
@@ -24,6 +25,7 @@ struct stored_state {
     int32_t writer_epoch;   /* see struct share_state_item */
     int32_t complete_count; /* Kafka's deliveryCompleteCount */
     int64_t start_offset;
+    struct unaccepted unaccepted;
     uint32_t update_count; /* since the last snapshot */
     bool is_unread;        /* it is new, and no leader has read it; not stored, so false after a load */
     struct state_batches batches;

@@ -21,8 +21,6 @@
 #define RELAY_PATIENCE_US 2000000
 #define RELAY_PAUSE_US    5000
 
-#define NOT_RECORDED      "A worker has accepted it, unless a purge, a reset or a filter removed it first"
-
 typedef struct list_offsets_response_partition_response leader_answer;
 typedef struct list_offsets_response_unfinished_range unfinished_range;
 
@@ -496,7 +494,8 @@ static bool ask_about_delayed_job(struct job_search *search, struct found_job *f
         }
         if (answer.scheduled_count > 0)
             break;
-        job->note = "It is no longer delayed. It was cancelled or replaced, or has run and been deleted.";
+        job->note =
+            "It is no longer delayed. It was cancelled or replaced, or became due and has been deleted.";
         if (search->trace_end_us == 0)
             search->trace_end_us = redrive_now_us(&search->client) + TRACE_US;
         if (question.scheduled_mode == SCHEDULED_TRACE)
@@ -530,12 +529,37 @@ static bool settle_delayed_jobs(struct job_search *search)
     return true;
 }
 
+/* A deleted dead letter is no newer than the first one that is left, so it cannot be that of a later job. */
+static bool check_deleted_letters(struct job_search *search, struct shown_job *job)
+{
+    for (int32_t i = 0; i < search->topics[QUEUE_DEAD].partition_count; i++) {
+        struct letter_position at = {.partition = i};
+        const struct record *first;
+        enum pst_status status;
+        int64_t end;
+
+        if (!find_job_bound(search, QUEUE_DEAD, i, BOUND_START, &at.offset))
+            return false;
+        if (at.offset == 0)
+            continue;
+        if (!find_job_bound(search, QUEUE_DEAD, i, BOUND_HIGH_WATERMARK, &end) ||
+            (status = read_job_record(search, QUEUE_DEAD, at, end, false, &first)) == PST_CLOSED)
+            return false;
+        if (status == PST_EOF || first->timestamp_ms >= job->time_ms) {
+            job->state = JOB_UNKNOWN;
+            job->note = "It will not run any more, and may have failed: the dead letters of its time have "
+                        "been deleted.";
+            break;
+        }
+    }
+    return true;
+}
+
 /* A job counts as finished only once its dead letter is written, so that is sought after the state is read.
  */
 static bool settle_due_job(struct job_search *search, struct letter_position at)
 {
     struct found_job *found = find_by_origin(search, QUEUE_JOBS, at);
-    int64_t start = 0;
 
     if (found != NULL) {
         if (!read_job_backlog(search, at))
@@ -555,13 +579,14 @@ static bool settle_due_job(struct job_search *search, struct letter_position at)
     }
     if (found == NULL || found->job.state != JOB_FINISHED)
         return true;
-    for (int32_t i = 0; start == 0 && i < search->topics[QUEUE_DEAD].partition_count; i++) {
-        if (!find_job_bound(search, QUEUE_DEAD, i, BOUND_START, &start))
-            return false;
+    if (search->backlog.may_be_dropped) {
+        found->job.state = JOB_UNKNOWN;
+        found->job.note =
+            "It will not run any more, and may never have run: a purge, a reset or a filter has "
+            "removed it or jobs around it, or the queue did not record that at the time.";
+        return true;
     }
-    if (start > 0)
-        found->job.note = NOT_RECORDED ", or it was given up and its dead letter has been deleted.";
-    return true;
+    return !search->backlog.may_be_given_up || check_deleted_letters(search, &found->job);
 }
 
 /* The topics are read in the order in which a job passes through them, so it cannot slip between two. */
@@ -675,11 +700,11 @@ static const struct {
     [JOB_WAITING] = {"waiting"},
     [JOB_RUNNING] = {"running"},
     [JOB_RETRYING] = {"retrying"},
-    [JOB_FINISHED] = {"finished", NOT_RECORDED "."},
+    [JOB_FINISHED] = {"finished", "A worker has accepted it."},
     [JOB_DEAD] = {"dead"},
     [JOB_REDRIVEN_OR_DISCARDED] = {"redriven_or_discarded",
                                    "It was dead. A redrive sends it again as a new job with the same id."},
-    [JOB_DELETED] = {"deleted", "It became due, and has been deleted since, as finished jobs are."},
+    [JOB_DELETED] = {"deleted", "It became due, and has been deleted since. Whether it ran is not recorded."},
     [JOB_UNKNOWN] = {"unknown"},
 };
 

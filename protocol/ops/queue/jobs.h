@@ -18,7 +18,7 @@ enum job_state {
     JOB_WAITING,
     JOB_RUNNING,
     JOB_RETRYING,
-    JOB_FINISHED, /* it will not run again, and has no dead letter */
+    JOB_FINISHED, /* a worker has accepted it */
     JOB_DEAD,
     JOB_REDRIVEN_OR_DISCARDED,
     JOB_DELETED, /* only the delay topic still has it */

@@ -17,7 +17,7 @@ from tests.harness.transactions import Producer
 
 COUNTS = [24, 3, 2, 2]
 UNKNOWN = [None] * 4
-SHOWN = {"dead": 1, "finished": None, "running": 1, "retrying": 1, "waiting": 0, "delayed": 0}
+SHOWN = {"dead": 1, "finished": None, "unknown": None, "running": 1, "retrying": 1, "waiting": 0, "delayed": 0}
 
 
 def expect_everywhere() -> None:
@@ -50,6 +50,8 @@ def expect_jobs_everywhere() -> bool:
 
 def every_node_shows_every_job() -> None:
     queue = create_queue(nodes[1], "shown", partitions=3, replicas=3, lock_ms=600000)
+    queue.put({"body": "v", "id": "unknown"})
+    assert penstock("queues purge shown") == "purged shown\n"
     for name, action, more in ("dead", "reject", {}), ("finished", "accept", {}), ("running", "extend", {}), ("retrying", "release", {"delay_ms": 600000}):
         queue.put({"body": "v", "id": name})
         queue.settle(action, queue.take(1), **more)

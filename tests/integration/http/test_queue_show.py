@@ -4,6 +4,7 @@ import os
 import subprocess
 import time
 from pathlib import Path
+from urllib.parse import quote
 
 from tests.harness.batches import Sent, batch_of
 from tests.harness.mock_registry import framed
@@ -117,17 +118,83 @@ def a_job_without_an_id_has_an_offset() -> None:
     assert states(queue, offset="1:0") == [("dead", 1, "bad", "in 1")] and show(queue, offset="0:0") == []
 
 
-def what_is_not_recorded_is_said() -> None:
+def send(queue: QueueClient, *ids: str) -> None:
+    queue.put(*({"body": id, "id": id} for id in ids))
+
+
+def ends(queue: QueueClient, *ids: str) -> list[str]:
+    return [broker.get("/queues/%s/jobs?id=%s" % (queue.group, id))["jobs"][0]["state"] for id in ids]
+
+
+def a_purged_job_is_not_finished() -> None:
+    queue = new_queue("purged")
+    send(queue, "before", "running", "retrying", "accepted")
+    jobs = queue.take(4)
+    queue.settle("accept", jobs[:1])
+    queue.settle("release", jobs[2:3], delay_ms=HOUR)
+    queue.settle("accept", jobs[3:])
+    penstock("queues purge purged")
+    assert ends(queue, "retrying", "accepted") == ["unknown", "finished"]
+    send(queue, "waiting")
+    penstock("queues purge purged")
+    send(queue, "after")
+    queue.settle("accept", jobs[1:2] + queue.take(1))
+    assert ends(queue, "before", "running", "retrying", "waiting", "after") == ["finished", "finished", "unknown", "unknown", "finished"]
+    assert "may never have run" in show(queue, "waiting")[0]["note"] and peek(queue) == []
+
+
+def a_purge_is_forgotten_with_its_jobs() -> None:
+    queue = new_queue("again")
+    send(queue, "old")
+    penstock("queues purge again")
+    penstock("records delete again -p all -o all", says="again")
+    send(queue, "between")
+    queue.finish(1)
+    send(queue, "new")
+    penstock("queues purge again")
+    assert ends(queue, "between", "new") == ["finished", "unknown"]
+
+
+def a_job_that_a_reset_or_a_filter_skips_is_not_finished() -> None:
+    queue = new_queue("reset")
+    send(queue, "before")
+    penstock("queues receive reset -c 1")
+    send(queue, "skipped")
+    broker.cli("groups", "reset-offsets", "reset", "-t", "reset", "--to-latest", "--execute")
+    assert ends(queue, "before", "skipped") == ["finished", "unknown"]
+    broker.cli("groups", "reset-offsets", "reset", "-t", "reset", "--to-earliest", "--execute")
+    assert queue.finish(2) == ["before", "skipped"] and ends(queue, "skipped") == ["finished"]
+    queue = new_queue("picky")
+    broker.cli("configs", "set", "-G", "picky", "penstock.share.filter=key = 'a'")
+    queue.put({"body": "v", "id": "out", "key": "b"}, {"body": "v", "id": "in", "key": "a"})
+    queue.finish(1)
+    assert ends(queue, "out", "in") == ["unknown", "finished"]
+
+
+def a_job_whose_dead_letter_is_deleted_is_not_finished() -> None:
     queue = new_queue("gone")
-    queue.put({"body": "v", "id": "dead"}, {"body": "v", "id": "purged"})
-    queue.settle("reject", queue.take(1))
-    await_dead(queue, 1)
-    penstock("queues purge gone")
-    assert "unless a purge" in show(queue, "purged")[0]["note"] and peek(queue) == []
+    broker.cli("configs", "set", "-G", "gone", "penstock.share.expiry.enable=true")
+    send(queue, "before", "dead")
+    jobs = queue.take(2)
+    queue.settle("accept", jobs[:1])
+    queue.settle("reject", jobs[1:])
+    queue.put({"body": "v", "id": "expired", "headers": [{"name": "penstock-ttl-ms", "value": "1"}]})
+    wait_for(lambda: time.time() * 1000 > show(queue, "expired")[0]["time_ms"] + 5, "the end of the TTL", 60)
+    assert queue.receive() == []
+    await_dead(queue, 2)
     penstock("queues discard gone --all")
-    assert states(queue, "dead") == [("redriven_or_discarded", 1, None, "v")]
+    assert states(queue, "dead") == [("redriven_or_discarded", 1, None, "dead")]
+    penstock("records delete gone.dead -p 0 -o 1")
+    wait_for(lambda: time.time() * 1000 > show(queue, "expired")[0]["time_ms"] + 1, "a later timestamp", 60)
+    send(queue, "between", "last")
+    jobs = queue.take(2)
+    queue.settle("accept", jobs[:1])
+    queue.settle("reject", jobs[1:])
+    await_dead(queue, 1)
+    assert ends(queue, "before", "dead", "between", "last") == ["finished", "unknown", "finished", "dead"]
     penstock("records delete gone.dead -p all -o all")
-    assert "its dead letter has been deleted" in show(queue, "dead")[0]["note"]
+    assert ends(queue, "before", "expired", "last") == ["finished", "unknown", "unknown"]
+    assert "may have failed" in show(queue, "dead")[0]["note"]
 
 
 def transactions_hold_and_abort_jobs() -> None:
@@ -208,6 +275,44 @@ def only_readers_see_jobs() -> None:
     assert statuses() == [200, 200] and "finished" in broker.command_of("alice", "queues", "show", "life", "x")
 
 
+def the_rights_on_a_queue_are_enough_and_a_sender_sees_nothing() -> None:
+    grant(admin, "alice")
+    broker.cli("acls", "allow", "alice", "write", "queue", "retry")
+    for words in ("show", "retry", "1"), ("show", "retry", "--offset", "0:0"), ("peek", "retry"):
+        try:
+            raise AssertionError(broker.command_of("alice", "queues", *words))
+        except subprocess.CalledProcessError as error:
+            assert not error.stdout and "it broke" not in error.stderr and "acls allow" in error.stderr, error.stderr
+    assert broker.ask("GET", "/queues/retry/jobs?id=1", login="alice:secret")[0] == 403
+    grant(admin, "alice")
+    broker.cli("acls", "allow", "alice", "read", "queue", "retry")
+    broker.cli("acls", "allow", "alice", "read", "queue", "life")
+    assert "it broke" in broker.command_of("alice", "queues", "show", "retry", "1") and "first" in broker.command_of("alice", "queues", "peek", "retry")
+    assert "redriven_or_discarded" in broker.command_of("alice", "queues", "show", "life", "x")
+    assert broker.ask("GET", "/queues/life/jobs?id=x", login="alice:secret")[0] == 200
+
+
+def an_id_may_have_any_characters() -> None:
+    queue, ids = new_queue("odd"), ["a/b", "a b", "a+b", "a%20b", "a&b=c#?", "\x1b[2J\n", "\u00e4"]
+    send(queue, *ids)
+    for id in ids:
+        assert [job["id"] for job in broker.get("/queues/odd/jobs?id=" + quote(id, safe=""))["jobs"]] == [id]
+        text = broker.cli("queues", "show", "odd", id)
+        assert text.count("waiting") == 1 and "\x1b" not in text, text
+    assert b"\x1b" not in penstock("queues peek odd")
+    penstock("queues show odd $'\\e[1m'", status=1, says=r"the id \x1b[1m")
+
+
+def a_subscription_keeps_the_id() -> None:
+    broker.cli("topics", "create", "events")
+    broker.cli("queues", "create", "copies", "--from", "events")
+    penstock("produce -t events -H penstock-id=x", b"v\n")
+    queue = QueueClient(broker, "copies", "copies")
+    queue.settle("reject", queue.take(1), reason="bad")
+    await_dead(queue, 1)
+    assert states(queue, "x") == [("dead", 1, "bad", "v")]
+
+
 def a_wrong_question_is_refused() -> None:
     for query in "id=", "id=" + "x" * 256, "offset=7", "id=x&offset=0:0", "id=x&after=0:0", "limit=0":
         assert broker.ask("GET", "/queues/life/jobs?" + query)[0] == 400, query
@@ -220,13 +325,18 @@ def a_restart_keeps_the_states() -> None:
     os.environ["PENSTOCK_BROKER"] = "127.0.0.1:%d" % broker.start().port
     (job,) = show(QueueClient(broker, "retry", "retry"), "1")
     assert (job["state"], job["attempts"], job["worker_reason"]) == ("retrying", 1, None) and "restart" in job["note"], job
+    assert ends(QueueClient(broker, "purged", "purged"), "before", "waiting", "after") == ["finished", "unknown", "finished"]
+    assert ends(QueueClient(broker, "again", "again"), "between", "new") == ["finished", "unknown"]
+    assert ends(QueueClient(broker, "gone", "gone"), "before", "dead") == ["finished", "unknown"]
 
 
 broker = TeamBroker("data", SMALL).start()
 os.environ["PENSTOCK_BROKER"] = "127.0.0.1:%d" % broker.port
 admin = broker.client(120)
 run(a_job_is_followed_through_its_life, a_retry_has_its_time_and_its_reason, delayed_jobs_are_replaced_cancelled_and_delivered,
-    a_job_without_an_id_has_an_offset, what_is_not_recorded_is_said, transactions_hold_and_abort_jobs,
+    a_job_without_an_id_has_an_offset, a_purged_job_is_not_finished, a_purge_is_forgotten_with_its_jobs,
+    a_job_that_a_reset_or_a_filter_skips_is_not_finished, a_job_whose_dead_letter_is_deleted_is_not_finished, transactions_hold_and_abort_jobs,
     an_id_that_is_used_often_shows_its_newest_jobs, a_peek_takes_no_job, a_large_queue_gets_an_index_beside_the_users_own,
-    a_terminal_gets_decoded_bodies, only_readers_see_jobs, a_wrong_question_is_refused, a_restart_keeps_the_states)
+    a_terminal_gets_decoded_bodies, only_readers_see_jobs, the_rights_on_a_queue_are_enough_and_a_sender_sees_nothing,
+    an_id_may_have_any_characters, a_subscription_keeps_the_id, a_wrong_question_is_refused, a_restart_keeps_the_states)
 broker.stop()

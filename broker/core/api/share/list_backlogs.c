@@ -30,6 +30,8 @@ static void list_unfinished_ranges(struct share_backlog *backlog, struct share_p
     int64_t from = request->topics->partitions->find_from;
     const struct span *span;
 
+    ret->may_be_dropped = unaccepted_may_have(&share->flight.unaccepted, UNACCEPTED_DROPPED, from);
+    ret->may_be_given_up = unaccepted_may_have(&share->flight.unaccepted, UNACCEPTED_GIVEN_UP, from);
     while (ret->unfinished_count < UNFINISHED_RANGES_MAX &&
            (span = in_flight_next(&share->flight, from, SPAN_AVAILABLE | SPAN_ACQUIRED | SPAN_ARCHIVING)) !=
                NULL) {

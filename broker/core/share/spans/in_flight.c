@@ -387,6 +387,9 @@ static void move_span(struct in_flight *flight, struct span *span, enum record_s
 
 static void give_up_span(struct in_flight *flight, struct span *span, enum archive_cause cause)
 {
+    unaccepted_add(&flight->unaccepted,
+                   flight->rules->has_dead_letters ? UNACCEPTED_GIVEN_UP : UNACCEPTED_DROPPED, span->first,
+                   span->last + 1);
     move_span(flight, span, flight->rules->has_dead_letters ? RECORD_ARCHIVING : RECORD_ARCHIVED);
     if (span->state == RECORD_ARCHIVING)
         span->cause = (uint8_t)cause;
@@ -567,6 +570,16 @@ int64_t in_flight_skip(struct in_flight *flight, int64_t first, int64_t last)
     count += last - flight->end + 1;
     append_span(flight, (struct span){.last = last, .state = RECORD_ARCHIVED, .is_dirty = true});
     return count;
+}
+
+int64_t in_flight_drop(struct in_flight *flight, int64_t first, int64_t last)
+{
+    for (const struct span *span = in_flight_next(flight, first, SPAN_AVAILABLE);
+         span != NULL && span->first <= last; span = in_flight_next(flight, span->last + 1, SPAN_AVAILABLE))
+        unaccepted_add(&flight->unaccepted, UNACCEPTED_DROPPED, max_i64(first, span->first),
+                       min_i64(last, span->last) + 1);
+    unaccepted_add(&flight->unaccepted, UNACCEPTED_DROPPED, flight->end, last + 1);
+    return in_flight_skip(flight, first, last);
 }
 
 int64_t in_flight_give_up(struct in_flight *flight, int64_t first, int64_t last, enum archive_cause cause)

@@ -10,6 +10,7 @@
 #include "broker/core/share/spans/counts.h"
 #include "broker/core/share/spans/span_tree.h"
 #include "broker/core/share/spans/state_batch.h"
+#include "broker/core/share/spans/unaccepted.h"
 #include "common/str.h"
 #include "protocol/error_codes.h"
 
@@ -60,6 +61,7 @@ struct in_flight {
     int64_t start; /* everything below is finished */
     int64_t end;   /* nothing from here on has been looked at */
     struct span_tree spans;
+    struct unaccepted unaccepted;
     /* If set, it is called for offsets that will not be delivered any more. Of the functions that change the
      * state, it may call only in_flight_set_behind_key. */
     void (*on_done)(void *arg, struct in_flight *flight, int64_t first, int64_t last);
@@ -133,6 +135,8 @@ void in_flight_defer_suspects(struct in_flight *flight, int64_t now_ms);
 /* Archives the offsets of the range that are available or new, and returns their number. `first` must not be
  * above the end offset. An empty range does nothing. */
 int64_t in_flight_skip(struct in_flight *flight, int64_t first, int64_t last);
+/* The same for offsets that may have records, which it notes as dropped. */
+int64_t in_flight_drop(struct in_flight *flight, int64_t first, int64_t last);
 /* Gives up the available offsets of the range, and returns their number. */
 int64_t in_flight_give_up(struct in_flight *flight, int64_t first, int64_t last, enum archive_cause cause);
 
