@@ -27,19 +27,28 @@ static void read_as_headers(struct str value)
     buf_free(&headers);
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+static void write_and_read_again(struct redrive_progress *progress)
 {
     char first[PROGRESS_TEXT_BYTES], second[PROGRESS_TEXT_BYTES];
-    struct redrive_progress progress;
+    struct redrive_progress again;
     struct str text;
 
+    progress_advance(progress, progress->pending.group, progress->pending.end);
+    BUG_ON(progress_position(progress, progress->pending.group) < progress->pending.end);
+    text = progress_format(progress, first);
+    BUG_ON(str_is_null(text) || !progress_parse(progress->offset, text, &again));
+    BUG_ON(!str_equal(text, progress_format(&again, second)) || again.run_bits != progress->run_bits);
+    progress_free(&again);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct redrive_progress progress;
+
     read_as_headers(str_of_bytes(data, size));
-    if (!progress_parse(5, str_of_bytes(data, size), &progress))
-        return 0;
-    progress_advance(&progress, progress.pending.group, progress.pending.end);
-    BUG_ON(progress_position(&progress, progress.pending.group) < progress.pending.end);
-    text = progress_format(&progress, first);
-    BUG_ON(!progress_parse(progress.offset, text, &progress));
-    BUG_ON(!str_equal(text, progress_format(&progress, second)));
+    if (progress_parse(5, str_of_bytes(data, size), &progress) &&
+        progress_has_room(&progress, progress.pending.group) && size <= 4096)
+        write_and_read_again(&progress);
+    progress_free(&progress);
     return 0;
 }

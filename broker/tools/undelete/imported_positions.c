@@ -174,7 +174,8 @@ static void add_redriven_run(const struct topic_import *import, int32_t partitio
                   "%s-%d lists the offsets %" PRId64 " to %" PRId64
                   " again, although they were sent back or discarded",
                   import->name, partition, first, end - 1);
-    progress_advance(progress, progress_key_of_run(first), end);
+    else
+        progress_advance(progress, progress_key_of_run(first), end);
 }
 
 /* Returns false unless the commit is the progress of redrives from this source. */
@@ -195,36 +196,42 @@ static bool parse_old_redrives(const struct topic_import *import, size_t source,
 static bool carry_over_redrives(const struct topic_import *import, struct old_position *position,
                                 bool *is_found)
 {
-    struct redrive_progress joined = {0}, old;
+    struct redrive_progress joined = {0}, old = {0};
     char text[PROGRESS_TEXT_BYTES];
+    struct str metadata;
 
     for (size_t source = 0; source < import->mark.count && !position->key.is_share; source++) {
         int64_t shift = topic_import_shift(import, source, position->key.partition);
 
+        progress_free(&old);
         if (!parse_old_redrives(import, source, position, &old))
             continue;
         *is_found = true;
         old.offset = min_i64(old.offset, import->sources[source].partitions[position->key.partition].end);
         if (shift == 0) {
+            progress_free(&joined);
             joined = old;
+            old = (struct redrive_progress){0};
             continue;
         }
         add_redriven_run(import, position->key.partition, &joined, shift,
                          shift + progress_position(&old, import_is_of_queue(import)
                                                              ? progress_key_of(import->queue)
                                                              : ALL_SHARE_GROUPS));
-        for (const struct group_position *run = old.ahead; run < old.ahead + old.ahead_count; run++)
-            if (progress_key_is_run(run->group) &&
-                run->offset <= import->sources[source].partitions[position->key.partition].end)
-                add_redriven_run(import, position->key.partition, &joined,
-                                 shift + progress_first_of_run(run->group), shift + run->offset);
+        for (size_t i = 0; i < old.run_count; i++)
+            if (old.runs[i].end <= import->sources[source].partitions[position->key.partition].end)
+                add_redriven_run(import, position->key.partition, &joined, shift + old.runs[i].first,
+                                 shift + old.runs[i].end);
     }
+    progress_free(&old);
     if (!*is_found)
         return true;
     joined.topic_key = progress_key_of_topic(&import->live.id);
     position->offset = joined.offset;
     free(position->metadata);
-    position->metadata = str_dup(progress_format(&joined, text));
+    metadata = progress_format(&joined, text);
+    position->metadata = str_is_null(metadata) ? NULL : str_dup(metadata);
+    progress_free(&joined);
     return position->metadata != NULL;
 }
 

@@ -41,7 +41,8 @@ struct job_search {
     struct fetch_cursor cursors[QUEUE_TOPIC_COUNT][2]; /* by reads_committed */
     struct arena *backlog_arena;
     leader_answer backlog;
-    int64_t trace_end_us; /* 0: no trace has begun */
+    struct redrive_progress progress; /* of the last dead letter's partition */
+    int64_t trace_end_us;             /* 0: no trace has begun */
     bool is_cut;
     size_t count;
     struct found_job found[JOBS_OF_ID_MAX + 1]; /* the newest first */
@@ -341,7 +342,7 @@ static bool collect_dead_letter(struct job_search *search, struct found_job *fou
 {
     struct str queue = search->query->queue;
     struct shown_job *job = &found->job;
-    struct redrive_progress progress;
+    struct redrive_progress *progress = &search->progress;
     struct dead_letter letter;
     struct found_job *twin;
     bool is_of_topic;
@@ -361,13 +362,13 @@ static bool collect_dead_letter(struct job_search *search, struct found_job *fou
     job->reason = letter.message;
     job->worker_reason = letter.reason;
     if (!keep_job_reason(search, &job->reason) || !keep_job_reason(search, &job->worker_reason) ||
-        !progress_load(&search->client, &search->topics[QUEUE_DEAD], job->at.partition, &progress))
+        !progress_load(&search->client, &search->topics[QUEUE_DEAD], job->at.partition, progress))
         return false;
     job->state = JOB_DEAD;
-    if (is_letter_dealt_with(&progress, queue, job->at.offset)) {
+    if (is_letter_dealt_with(progress, queue, job->at.offset)) {
         job->state = JOB_REDRIVEN_OR_DISCARDED;
-    } else if (job->at.offset < progress.pending.end &&
-               job->at.offset >= progress_position(&progress, progress.pending.group)) {
+    } else if (job->at.offset < progress->pending.end &&
+               job->at.offset >= progress_position(progress, progress->pending.group)) {
         job->state = JOB_UNKNOWN;
         job->note = "It was dead. A redrive that is running or was interrupted may have sent it back.";
     }
@@ -682,6 +683,7 @@ bool queue_show_jobs(const struct job_question *query, struct redrive_result *re
         fetch_cursor_free(&search.cursors[which][1]);
     }
     arena_free(search.backlog_arena);
+    progress_free(&search.progress);
     blocking_client_free(&search.client.base);
     return is_done;
 }

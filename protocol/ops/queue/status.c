@@ -166,26 +166,26 @@ fetch_redrive_progress(struct status_survey *survey, struct str queue, const str
 }
 
 static int64_t count_unsent_in_partition(const struct status_survey *survey, size_t queue,
-                                         const struct offset_fetch_response_partition *stored)
+                                         const struct offset_fetch_response_partition *stored,
+                                         struct redrive_progress *progress)
 {
     const struct surveyed_topic *dead = &survey->topics[QUEUE_DEAD][queue];
     int32_t index = stored->partition_index;
-    struct redrive_progress progress;
     struct offset_gaps gaps;
     int64_t first, end;
 
     if (stored->error_code != KAFKA_NONE || index < 0 || index >= dead->count ||
-        !progress_parse(stored->committed_offset, stored->metadata, &progress) ||
-        (progress.topic_key != 0 && progress.topic_key != progress_key_of_topic(&dead->id)))
+        !progress_parse(stored->committed_offset, stored->metadata, progress) ||
+        (progress->topic_key != 0 && progress->topic_key != progress_key_of_topic(&dead->id)))
         return QUEUE_UNKNOWN;
-    first = max_i64(progress_position(&progress, progress_key_of(survey->topics[QUEUE_JOBS][queue].name)),
+    first = max_i64(progress_position(progress, progress_key_of(survey->topics[QUEUE_JOBS][queue].name)),
                     dead->partitions[index].start);
     end = dead->partitions[index].end;
     gaps = offset_gaps_listed(dead->partitions[index].listed);
     if (gaps.is_partial)
         return QUEUE_UNKNOWN;
-    return max_i64(
-        end - first - offset_gaps_within(&gaps, first, end) - progress_count_runs(&progress, first), 0);
+    return max_i64(end - first - offset_gaps_within(&gaps, first, end) - progress_count_runs(progress, first),
+                   0);
 }
 
 static int64_t count_unsent_dead_letters(struct status_survey *survey, size_t queue)
@@ -204,8 +204,12 @@ static int64_t count_unsent_dead_letters(struct status_survey *survey, size_t qu
     stored = fetch_redrive_progress(survey, survey->topics[QUEUE_JOBS][queue].name, dead);
     if (stored == NULL)
         return QUEUE_UNKNOWN;
-    for (int32_t i = 0; i < dead->count; i++)
-        count = add_known(count, count_unsent_in_partition(survey, queue, &stored[i]));
+    for (int32_t i = 0; i < dead->count; i++) {
+        struct redrive_progress progress = {0};
+
+        count = add_known(count, count_unsent_in_partition(survey, queue, &stored[i], &progress));
+        progress_free(&progress);
+    }
     return count;
 }
 

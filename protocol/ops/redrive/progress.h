@@ -6,9 +6,6 @@
 #include "common/uuid.h"
 
 #define PROGRESS_GROUPS_MAX 64
-#define PROGRESS_AHEAD_MAX  128 /* groups and runs together */
-/* The groups alone always fit into the default of offset.metadata.max.bytes, and so do the runs of a log with
- * fewer than 10^11 offsets. */
 #define PROGRESS_TEXT_BYTES 5632
 #define ALL_SHARE_GROUPS    0
 
@@ -24,16 +21,29 @@ struct pending_batch {
     int64_t sequence;
 };
 
+/* All zero is the progress of a partition that has had no redrive. */
 struct redrive_progress {
     int64_t offset;    /* the dead letters of all groups below it are dealt with */
     int64_t topic_key; /* from the id of the dead letter topic; 0: unknown */
     struct group_position {
         int64_t group;
         int64_t offset;
-    } ahead[PROGRESS_AHEAD_MAX]; /* the groups and runs that were dealt with on their own, beyond `offset` */
+    } ahead[PROGRESS_GROUPS_MAX]; /* the groups that were dealt with on their own, beyond `offset` */
     unsigned ahead_count;
+    struct letter_run {
+        int64_t first;
+        int64_t end;
+    } * runs; /* owned and sorted; they touch neither each other nor `offset` */
+    size_t run_count;
     struct pending_batch pending;
+
+    /* private */
+    size_t run_capacity;
+    size_t run_bits; /* in the metadata */
+    bool lacks_run;  /* for want of memory or room */
 };
+
+void progress_free(struct redrive_progress *progress);
 
 /* Returns the positive number that stands for a group's name or a topic's id. It is stored, so it must never
  * change. */
@@ -64,14 +74,16 @@ int64_t progress_count_runs(const struct redrive_progress *progress, int64_t fir
 int64_t progress_position(const struct redrive_progress *progress, int64_t group);
 /* Returns the highest position of any group. */
 int64_t progress_furthest(const struct redrive_progress *progress);
+/* Returns whether the metadata will fit into the default of offset.metadata.max.bytes after `group` has
+ * advanced. */
 bool progress_has_room(const struct redrive_progress *progress, int64_t group);
 /* Raises the position of a group for which there is room. */
 void progress_advance(struct redrive_progress *progress, int64_t group, int64_t offset);
 
-/* Returns the metadata, which is in `text`. */
+/* Returns the metadata, which is in `text`, or a null string if memory has run out for a run. */
 struct str progress_format(const struct redrive_progress *progress, char text[PROGRESS_TEXT_BYTES]);
 /* Ignores the metadata of other programs, and metadata that was written with another offset. Returns false if
- * it is damaged or has a later format. */
+ * it is damaged or has a later format. The caller frees *ret in any case. */
 bool progress_parse(int64_t offset, struct str metadata, struct redrive_progress *ret);
 
 #endif

@@ -180,6 +180,7 @@ bool progress_load(struct redrive_client *client, const struct routed_topic *top
     struct offset_fetch_response response;
     int64_t topic_key = progress_key_of_topic(&topic->id);
 
+    progress_free(ret);
     if (!call_progress_group(client, API_OFFSET_FETCH, 7, &request, &response, error_of_loading))
         return false;
     if (!progress_parse(response.topics->partitions->committed_offset, response.topics->partitions->metadata,
@@ -228,6 +229,8 @@ bool progress_store(struct redrive_client *client, struct str topic, int32_t par
     part.partition_index = partition;
     part.committed_offset = progress->offset;
     part.committed_metadata = progress_format(progress, text);
+    if (str_is_null(part.committed_metadata))
+        return redrive_out_of_memory(client);
     return call_progress_group(client, API_OFFSET_COMMIT, COMMIT_VERSION, &request, &response,
                                error_of_storing);
 }

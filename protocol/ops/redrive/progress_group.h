@@ -13,6 +13,7 @@ void progress_group_leave(struct redrive_client *client);
  * has_more in the result and returns false without a failure. */
 bool progress_group_wait(struct redrive_client *client, int64_t wait_us);
 
+/* Replaces the progress in *ret, which the caller frees in any case. */
 bool progress_load(struct redrive_client *client, const struct routed_topic *topic, int32_t partition,
                    struct redrive_progress *ret);
 /* Commits the progress so that it does not expire. Does nothing unless the run has joined. */

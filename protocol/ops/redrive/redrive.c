@@ -289,19 +289,12 @@ static bool require_room_for_run(struct redrive *run)
 
     if (run->options->only_lists || progress_has_room(&run->progress, run->group))
         return true;
-    if (run->options->filter != NULL)
-        return redrive_fail(
-            &run->client, KAFKA_NONE,
-            "the matches in partition %d form more than %d separate runs, which the progress cannot note. "
-            "Go in steps: add \"offset < %" PRId64
-            "\" to the condition, and then redrive or discard the other dead letters below that offset",
-            run->partition, PROGRESS_AHEAD_MAX, first);
-    return redrive_fail(
-        &run->client, KAFKA_NONE,
-        "the dead letters from %d:%" PRId64
-        " on are left, because the progress cannot note more than %d separate runs of them in a "
-        "partition: first redrive or discard the older ones that lie between them",
-        run->partition, first, PROGRESS_AHEAD_MAX);
+    return redrive_fail(&run->client, KAFKA_NONE,
+                        "the progress has no room for the dead letter %d:%" PRId64
+                        ", because too many dead letters that stay lie between those that are dealt with. "
+                        "First redrive or discard all older ones, which the condition \"partition = %d and "
+                        "offset < %" PRId64 "\" chooses",
+                        run->partition, first, run->partition, first);
 }
 
 static bool handle_redrive_item(struct redrive *run, const struct redrive_item *item)
@@ -321,7 +314,7 @@ static bool handle_redrive_item(struct redrive *run, const struct redrive_item *
         run->result->has_more = store_redrive_progress(run);
         return false;
     }
-    if (!require_room_for_run(run))
+    if (progress_key_is_run(run->group) && !require_room_for_run(run))
         return false;
     if (run->options->discards)
         run->result->discarded += item->state != REDRIVE_DUPLICATE;
@@ -354,9 +347,11 @@ static bool resume_redrive_partition(struct redrive *run, int64_t end)
     if (run->progress.pending.end > 0 && !settle_pending_batch(run))
         return false;
     return progress_has_room(&run->progress, run->group) ||
-           redrive_fail(client, KAFKA_NONE,
-                        "%d share groups already have a progress of their own: redrive all groups once",
-                        PROGRESS_GROUPS_MAX);
+           redrive_fail(
+               client, KAFKA_NONE,
+               "%u share groups already have a progress of their own, and there is no room for another: "
+               "redrive all groups once",
+               run->progress.ahead_count);
 }
 
 /* Deals with the dead letters of run->group below `end`, for which the selection has begun. */
@@ -566,6 +561,7 @@ bool redrive_run(const struct redrive_host *host, const struct redrive_options *
     is_complete = open_redrive(&run) && redrive_partitions(&run);
     progress_group_leave(&run.client);
     selection_free(&run.selection);
+    progress_free(&run.progress);
     fetch_cursor_free(&run.target.cursor);
     record_batch_builder_free(run.builder);
     memory_claim_drop(&run.claim, &run.claimed_bytes);

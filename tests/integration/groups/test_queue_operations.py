@@ -184,13 +184,12 @@ def a_filter_is_shown_with_the_rules() -> None:
     assert json.loads(queues("describe picky -J"))["filter"] == broker.get("/queues/picky")["filter"] == "tag:a"
 
 
-def scattered_choices_have_a_limit_that_loses_nothing() -> None:
+def scattered_choices_leave_the_others() -> None:
     queue_with_dead_letters("many", 262)
-    said = refusal("discard many " + " ".join("0:%d" % offset for offset in range(1, 262, 2)))
-    assert "older ones" in said and "from 0:257 on are left" in said and "had discarded 128" in said, said
-    await_counts(broker, "many", [0, 0, 0, 262 - 128])
-    assert queues("discard many 0:0 0:2 0:257") == "discarded 3\n"
-    assert broker.ask("POST", "/queues/many/discard", {"all": True})[1] == {"discarded": 131, "more": False}
+    assert queues("discard many " + " ".join("0:%d" % offset for offset in range(1, 262, 2))) == "discarded 131\n"
+    await_counts(broker, "many", [0, 0, 0, 131])
+    assert queues("discard many 0:0 0:2 0:257") == "discarded 2\n"
+    assert broker.ask("POST", "/queues/many/discard", {"all": True})[1] == {"discarded": 129, "more": False}
     await_counts(broker, "many", [0, 0, 0, 0])
 
 
@@ -219,5 +218,5 @@ broker = TeamBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1", "group
 run(a_purge_spares_only_running_jobs_and_dead_letters, a_purge_reaches_partitions_that_no_worker_has_seen,
     a_paused_queue_takes_jobs_and_acknowledgements, dead_letters_are_paged_and_chosen, only_its_holder_can_undo_a_delivery,
     a_purge_passes_an_open_transaction, the_progress_of_redrives_is_a_part_of_its_queue, a_filter_is_shown_with_the_rules,
-    scattered_choices_have_a_limit_that_loses_nothing, workers_and_senders_see_their_queue_but_cannot_empty_it)
+    scattered_choices_leave_the_others, workers_and_senders_see_their_queue_but_cannot_empty_it)
 broker.stop()

@@ -156,15 +156,28 @@ def a_kill_at_any_request_repeats_and_hides_nothing() -> None:
         assert sent_back(name) == matching + others
 
 
-def too_many_scattered_matches_change_nothing() -> None:
+def scattered_matches_are_sent_once() -> None:
     numbered("many", 3 * 140)
-    for flags in [], ["--dry-run"]:
-        assert '"offset < 385"' in failure("redrive", "dlq.many", "many", "--where", "third = 1", *flags).stderr
-    assert sent_back("many") == []
-    assert len(broker.get("/topics/dlq.many/dead-letters?topic=many&limit=1000&where=third%3D1")["dead_letters"]) == 140
-    for condition in "offset < 385 and third = 1", "offset < 385", "third = 1":
-        broker.cli("redrive", "dlq.many", "many", "--where", condition)
-    assert sorted(sent_back("many")) == [n for n in range(420) if n < 385 or n % 3 == 1]
+    proxy.kill_at(OFFSET_COMMIT, 2 * 135, "many", "--where", "third = 1")
+    for _ in range(2):
+        output_of(start_redrive(proxy.port, "many", "--where", "third = 1"))
+        assert sent_back("many") == list(range(1, 420, 3))
+    broker.cli("redrive", "dlq.many", "many")
+    assert sorted(sent_back("many")) == list(range(420))
+
+
+def a_full_progress_changes_nothing_and_has_a_way_on() -> None:
+    create_queue(broker, "full")
+    for first in range(0, 24000, 2000):
+        send(broker.client(), "full.dead", [dead_letter("full", n, b'{"odd":%d}' % (n % 2), group="full") for n in range(first, first + 2000)])
+    assert broker.cli("queues", "discard", "full", "--where", "odd = 1 and offset < 20000").startswith("discarded 10000;")
+    said = failure("queues", "discard", "full", "--where", "odd = 1").stderr
+    assert "nothing was changed" in said, said
+    await_counts(broker, "full", [0, 0, 0, 14000])
+    assert len(listed("full", "--where", "odd = 1")) == 2000
+    for condition in said.split('"')[1], "odd = 1":
+        broker.cli("queues", "discard", "full", "--where", condition)
+    assert set(listed("full")) == {'{"odd":0}'}
 
 
 proxy = HoldingProxy()
@@ -173,5 +186,5 @@ broker = RelayBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1", "grou
 proxy.target = broker.port
 run(the_others_stay, mistakes_change_nothing, a_plan_does_only_what_its_preview_showed, fields_of_a_schema_are_decoded,
     the_original_is_tested_if_there_is_no_copy, any_sequence_of_filters_sends_each_once, a_kill_at_any_request_repeats_and_hides_nothing,
-    too_many_scattered_matches_change_nothing)
+    scattered_matches_are_sent_once, a_full_progress_changes_nothing_and_has_a_way_on)
 broker.stop()
