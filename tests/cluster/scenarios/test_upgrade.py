@@ -53,6 +53,12 @@ def the_older_build_serves() -> None:
     eventually(lambda: penstock("cluster", "status"), START_SECONDS)
 
 
+def find_a_registry_through_each_node() -> bool:
+    """An older node names none, so the command must ask the others."""
+    command = [os.path.join(BUILD, "penstock"), "schemas", "list", "-q", "-b"]
+    return all(subprocess.run([*command, "127.0.0.1:%d" % node.port], timeout=START_SECONDS).returncode == 0 for node in cluster.brokers.values())
+
+
 def replace_each_node(program: str) -> None:
     """Nothing but /health/ready is awaited between two nodes."""
     before = levels("level")
@@ -69,6 +75,8 @@ def replace_each_node(program: str) -> None:
         assert [node.node_id in part["isrNodes"] for part in topic["partitions"]] == [True] * PARTITIONS, topic
         if program != "penstockd":  # the older controller registers its levels some time after its start
             eventually(lambda: levels("new_level") == before, START_SECONDS, "the older controller's levels")
+        else:
+            eventually(find_a_registry_through_each_node, START_SECONDS, "the newer node's registry")
     assert levels("level") == before
 
 
