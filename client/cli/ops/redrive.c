@@ -298,6 +298,7 @@ static int open_letter_condition(struct redrive_command *command, struct letter_
     if (status != PST_OK || filter->where == NULL)
         return cli_usage(&command->cli, "--%s", reason);
     filter->decoder->cache = deserializers_registry(chosen, &command->cli);
+    filter->decoder->no_registry = chosen->decoder.no_registry;
     filter->decoder->has_no_miss_limit = true; /* or bad records would make a good one untestable */
     for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++)
         if (chosen->names[part] != NULL)
@@ -312,7 +313,7 @@ static int run_filtered_redrive(struct redrive_command *command)
     struct letter_filter filter = {.reason = str_of(command->reason), .decoder = &decoder};
     int code = deserializers_open_for_output(&command->deserializers, &command->cli);
 
-    decoder_init(&decoder, NULL, "no schema registry is known; add --registry URL");
+    decoder_init(&decoder, NULL, NO_REGISTRY);
     if (code == CLI_OK && command->reason != NULL && command->reason[0] == '\0')
         code = cli_usage(&command->cli, "--reason needs a text");
     if (code == CLI_OK && command->where != NULL)
