@@ -134,6 +134,7 @@ static enum pst_status copy_read_record(struct copied_batch *batch, const struct
     } else {
         struct record_batch_settings settings = settings_of_copies(config, reader);
 
+        batch->is_for_queue = config->floor == LOG_FLOOR_WAITS;
         batch->is_too_large =
             settings.codec == COMPRESS_NONE && size_of_read_record(reader) > batch->bytes_max;
         *ret_is_full = batch->is_too_large;
@@ -148,7 +149,7 @@ static enum pst_status copy_read_record(struct copied_batch *batch, const struct
     if (status != PST_OK || *ret_is_full)
         return status;
     if (!batch->has_large_record)
-        status = relay_add_record(batch->builder, &batch->origin, &reader->record, false);
+        status = relay_add_record(batch->builder, &batch->origin, &reader->record, batch->is_for_queue);
     *ret_is_full = status == PST_FULL || batch->has_large_record;
     if (status != PST_OK)
         return status == PST_FULL ? PST_OK : status;
@@ -163,7 +164,8 @@ static enum pst_status copy_read_record(struct copied_batch *batch, const struct
 static void finish_copied_batch(struct copied_batch *batch)
 {
     if (batch->has_large_record)
-        batch->status = relay_add_record(batch->builder, &batch->origin, &batch->task->reader.record, false);
+        batch->status = relay_add_record(batch->builder, &batch->origin, &batch->task->reader.record,
+                                         batch->is_for_queue);
     if (batch->status != PST_OK)
         return;
     copy_position_write(batch->builder, &batch->source, batch->last);

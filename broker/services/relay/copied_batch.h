@@ -34,6 +34,7 @@ struct copied_batch {
     /* private */
     size_t bytes_max;
     struct record_batch_builder *builder; /* the batch's own if it goes to the packer */
+    bool is_for_queue; /* which would refuse the redrive of a job with headers that schedule it */
     bool needs_packer;
     bool has_large_record; /* the packer adds it */
     struct copy_position last;

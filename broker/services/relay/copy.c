@@ -109,9 +109,9 @@ static const char *load_copy_position(struct topic_copy *copy)
     copy->last_epoch = last.leader_epoch < 0 ? copy->source_epoch : last.leader_epoch;
     copy->oldest_ms = INT64_MIN;
     /* A replica that was added after all copies had expired does not know the producer, and an earlier
-     * release has left it no note. */
+     * release has left it no note. A queue may instead have deleted jobs of its own before it subscribed. */
     if (copy->offset == 0 && copy->epoch_max == INT32_MAX && copy->task.log.offsets.start > 0 &&
-        config.delete_expired && config.retention_ms >= 0)
+        config.floor != LOG_FLOOR_WAITS && config.delete_expired && config.retention_ms >= 0)
         copy->oldest_ms = clock_wall_ms(copy->task.context->env.clock) - config.retention_ms;
     return NULL;
 }

@@ -30,19 +30,23 @@ bool subscription_is_shown(const struct queue_rules *given, const struct queue_r
 
 /* ---- the link ---- */
 
+#define DELAY_TARGET_SETTING "penstock.deliver.to"
+
 struct source_link {
     struct str problem;
+    struct str target;   /* null unless it is a delay topic */
     bool is_unconfirmed; /* a partition may still use the former condition */
 };
 
-static bool read_source_link(struct queue_client *client, struct str queue, struct source_link *ret)
+/* Finds nothing if the user may not read the settings. */
+static bool read_source_link(struct queue_client *client, struct str topic, struct source_link *ret)
 {
     struct str keys[] = {STR_LITERAL(LINK_ENTRY_NAME), STR_LITERAL(LINK_PROBLEMS_KEY),
-                         STR_LITERAL(LINK_UNCONFIRMED_KEY)};
+                         STR_LITERAL(LINK_UNCONFIRMED_KEY), STR_LITERAL(DELAY_TARGET_SETTING)};
     struct describe_configs_request_resource resource = {.resource_type = QUEUE_RESOURCE_TOPIC,
-                                                         .resource_name = queue,
+                                                         .resource_name = topic,
                                                          .configuration_keys = keys,
-                                                         .configuration_keys_count = 3};
+                                                         .configuration_keys_count = 4};
     struct describe_configs_request request = {.resources = &resource, .resources_count = 1};
     struct describe_configs_response response;
     struct str fields[LINK_ENTRY_FIELDS];
@@ -55,6 +59,8 @@ static bool read_source_link(struct queue_client *client, struct str queue, stru
         const struct describe_configs_response_resource_result *entry = &response.results->configs[i];
 
         ret->is_unconfirmed |= str_equal_text(entry->name, LINK_UNCONFIRMED_KEY);
+        if (str_equal_text(entry->name, DELAY_TARGET_SETTING))
+            ret->target = str_items(entry->value);
         if (link_entry_split(entry->name, entry->value, fields) &&
             str_equal_text(fields[LINK_ENTRY_DIRECTION], "in") &&
             str_equal_text(fields[LINK_ENTRY_SETTING], QUEUE_SOURCE_SETTING))
@@ -139,5 +145,12 @@ bool subscription_plan(struct queue_client *client, const struct queue_parts *pa
         if (str_is_null(ret->filter))
             return queue_lacks_memory(client);
     }
+    if (str_is_null(now.from) && !read_source_link(client, ret->source, &link))
+        return false;
+    if (str_is_null(now.from) && !str_is_null(link.target))
+        return queue_fail(
+            client, KAFKA_INVALID_CONFIG,
+            "%.*s is a delay topic, so its records would run before they are due; subscribe to %.*s instead",
+            STR_FORMAT(ret->source), STR_FORMAT(link.target));
     return !ret->is_needed || count_source_partitions(client, ret);
 }

@@ -13,6 +13,7 @@ from tests.harness.relaying import HOUR, now_ms, read, scheduled, send, values
 from tests.harness.share_client import SETTINGS
 from tests.harness.teams import TeamBroker
 
+OFFSET_OUT_OF_RANGE = 1
 EU = "header.region = 'eu'"
 
 
@@ -70,6 +71,7 @@ def mistakes_change_nothing() -> None:
     for words, says in ((["create", "bad", "--from", "absent"], "no topic absent"), (["create", "bad", "--where", EU], "name the topic"),
                         (["create", "bad", "--from", ""], "--unsubscribe"), (["create", "bad", "--from", "one-in", "--where", "total > 5"], "header"),
                         (["create", "bad", "--from", "one-in", "--where", "header.region:eu"], "Invalid value"),
+                        (["create", "bad", "--from", "one.later"], "subscribe to one instead"),
                         (["create", "one", "--from", "one.dead", "--lock", "1h"], "queues set one --unsubscribe")):
         assert says in (said := refusal("queues", *words)), said
     assert broker.ask("PUT", "/queues/one", {"from": "one.dead"})[0] == 409 and broker.ask("PUT", "/queues/bad", {"from": "absent"})[0] == 422
@@ -96,7 +98,7 @@ def a_subscription_changes_ends_and_resumes() -> None:
 
 def the_queue_works_as_any_other() -> None:
     worker = subscribe("work", "--where", EU, "--max-attempts", "2", "--backoff", "10ms")
-    publish("work-in", "eu1")
+    send(broker.client(), "work-in", [Sent(b"eu1", [("region", b"eu"), ("penstock-delay-ms", b"%d" % HOUR)])])
     for _ in range(2):
         worker.settle("release", worker.take(1))
     await_counts(broker, "work", [0, 0, 0, 1])
@@ -113,6 +115,21 @@ def the_queue_works_as_any_other() -> None:
     assert "eu2" not in (bodies := QueueClient(broker, "work", "work", broker.login).finish(1)) and "eu3" in bodies, bodies
     queues("delete", "work")
     assert values(read(broker.client(), "work-in")) == [b"eu1", b"eu2", b"eu3"]
+
+
+def old_records_wait_as_long_as_new_jobs() -> None:
+    broker.cli("topics", "create", "history", "-c", "retention.ms=-1")
+    send(broker.client(), "history", [Sent(b"old", [])], timestamp=now_ms() - 30 * 24 * HOUR)
+    used = create_queue(broker, "used", broker.login, finished_retention_ms=0)
+    used.put({"body": "first"})
+    used.finish(1)
+    wait_for(lambda: broker.client().fetch("used", 0, 0, 100)[0] == OFFSET_OUT_OF_RANGE, "the deletion of the finished job", 120)
+    for name in "used", "unused":
+        start_ms = now_ms()
+        queues("create", name, "--from", "history")
+        await_counts(broker, name, [1, 0, 0, 0])
+        assert int(broker.cli("consume", name, "-o", "beginning", "-c", "1", "-f", "%T")) >= start_ms
+        assert QueueClient(broker, name, name, broker.login).finish(1) == ["old"]
 
 
 def a_deleted_topic_is_reported() -> None:
@@ -138,8 +155,10 @@ def only_a_reader_of_the_topic_subscribes() -> None:
     broker.cli("acls", "delete", "alice", "read", "topic", "secret")
     assert "may not read its source" in refusal("queues", "describe", "team")
     assert "permission to read" in refusal("queues", "set", "team", "--where", "", user="alice")
-    publish("secret", "eu1")
+    publish("secret", "us1", "eu1")
     queues("create", "team", "--from", "secret")
+    for words in ["queues", "set", "team", "--where", "key = 'us1'"], ["configs", "set", "-t", "team", "penstock.copy.filter="]:
+        assert "secret" in (said := refusal(*words, user="alice")), said
     assert QueueClient(broker, "team", "team", broker.login).finish(1) == ["eu1"]
 
 
@@ -170,7 +189,9 @@ def a_job_has_headers_and_a_time() -> None:
     assert "penstock queues send timed --delay" in refusal("produce", "timed", "--delay", "1h", "/dev/null")
 
 
-broker = TeamBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1", "group.share.assignment.interval.ms=0"]).start()
+broker = TeamBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1", "group.share.assignment.interval.ms=0",
+                             "log.retention.check.interval.ms=200"]).start()
 run(matching_records_become_jobs_from_the_oldest_on, mistakes_change_nothing, a_subscription_changes_ends_and_resumes, the_queue_works_as_any_other,
-    only_a_reader_of_the_topic_subscribes, a_deleted_topic_is_reported, an_export_restores_the_subscription, a_job_has_headers_and_a_time)
+    old_records_wait_as_long_as_new_jobs, only_a_reader_of_the_topic_subscribes, a_deleted_topic_is_reported,
+    an_export_restores_the_subscription, a_job_has_headers_and_a_time)
 broker.stop()
