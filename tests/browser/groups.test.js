@@ -154,7 +154,7 @@ test('a paused queue and the progress of its redrives do not look like failed ap
 
 test('a skip shows the record, and does nothing once the group has moved on', () => {
   fill('stuck', '1', 0, 2);
-  command('produce -t stuck -p 0', 'good\n<b>poison</b>\nworse\nnext\n');
+  command('produce -t stuck -p 0', 'good\n<b>poison</b>\nfine\nworse\nnext\n');
   command('groups reset-offsets stuck -t stuck:0 --to-offset 1 --execute');
   return asUser('root', 'groups/stuck', async (page) => {
     await page.getByRole('link', { name: 'Skip a record…' }).click();
@@ -162,17 +162,23 @@ test('a skip shows the record, and does nothing once the group has moved on', ()
     await page.getByText('name one: stuck:0, stuck:1').waitFor();
     await page.getByLabel('Partition').selectOption('stuck:0');
     await button(page, 'Show the record').click();
+    await page.getByText('may be a later one').waitFor();
+    assert.equal(await button(page, 'Skip this record').count(), 0);
+    await page.getByLabel('Offset').fill('1');
+    await button(page, 'Show the record').click();
     await page.getByText('<b>poison</b>').waitFor();
     await look(page, 'skip-plan');
     assert.deepEqual(await findBarriers(page), []);
     command('groups skip stuck -t stuck:0 --offset 1 --execute');
     await button(page, 'Skip this record').click();
-    await page.getByText('no longer at that record').waitFor();
+    await page.getByText('no longer where the plan found it').waitFor();
     assert.deepEqual(committed('stuck'), [2, 1]);
+    await page.getByLabel('Offset').fill('3');
     await button(page, 'Show the record').click();
     await page.getByText('worse').waitFor();
-    await button(page, 'Skip this record').click();
-    await page.getByText('Skipped stuck:0, offset 2').waitFor();
-    assert.deepEqual(committed('stuck'), [3, 1]);
+    await page.getByText('also passes the uncommitted records from offset 2 to 2').waitFor();
+    await button(page, 'Skip all these records').click();
+    await page.getByText('Skipped stuck:0, offset 3, and the uncommitted records').waitFor();
+    assert.deepEqual(committed('stuck'), [4, 1]);
   }, { allowed: /400|401|409|422/ });
 });

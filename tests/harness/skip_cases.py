@@ -14,6 +14,7 @@ UNKNOWN_MEMBER_ID = 25
 
 class Skip(NamedTuple):
     shown: tuple[str, int, int, str]  # the topic, the partition, the offset and the value
+    first_offset: int
     members: int
     execute: Callable[[], object]
 
@@ -24,12 +25,12 @@ def plan_skip(way: Way, group: str, topic: str | None = None, partition: int | N
             return way.call("POST", group, "/groups/%s/skip" % group, body, user)
         plan = post(topic=topic, partition=partition, offset=offset)
         record = plan["record"]
-        return Skip((plan["topic"], record["partition"], record["offset"], record["value"]["text"]), plan["members"],
+        return Skip((plan["topic"], record["partition"], record["offset"], record["value"]["text"]), plan["first_offset"], plan["members"],
                     lambda: post(execute=True, digest=plan["digest"]))
     line = "skip -J " + group + (" -t " + topic if topic else "") + ("" if partition is None else ":%d" % partition)
     line += "" if offset is None else " --offset %d" % offset
     plan = json.loads(way.call(line, user))
-    return Skip((plan["topic"], plan["partition"], plan["offset"], plan["payload"]), plan["members"],
+    return Skip((plan["topic"], plan["partition"], plan["offset"], plan["payload"]), plan["first_offset"], plan["members"],
                 lambda: way.call(line + " --execute --digest " + plan["digest"], user))
 
 
@@ -38,7 +39,7 @@ def only_the_record_that_was_shown_is_skipped(site: Site, way: Way, name: str) -
     site.must("produce -t %s -p 0 -z zstd" % name, "good\npoison\nnext\nlast\n")
     site.commit(name, {(name, 0): 1, (name, 1): 1})
     assert "name one: %s:0, %s:1" % (name, name) in refusal_of(lambda: plan_skip(way, name))
-    assert "has the offset 1, not 2" in refusal_of(lambda: plan_skip(way, name, name, 0, 2))
+    assert "past offset 0 already" in refusal_of(lambda: plan_skip(way, name, name, 0, 0))
     assert "no unread record" in refusal_of(lambda: plan_skip(way, name, name, 2))
     assert "no partition" in refusal_of(lambda: plan_skip(way, name, name, 3))
     assert "no such group" in refusal_of(lambda: plan_skip(way, name + "-typo", name, 0))
@@ -52,6 +53,21 @@ def only_the_record_that_was_shown_is_skipped(site: Site, way: Way, name: str) -
     for moved in 3, 4, 0:
         site.commit(name, {(name, 0): moved})
         assert "new plan" in refusal_of(skip.execute) and site.committed(name)[name, 0] == moved
+
+
+def a_later_record_takes_the_uncommitted_ones_with_it(site: Site, way: Way, name: str) -> None:
+    site.fill(name, 0)
+    site.must("produce -t %s -z zstd" % name, "committed\ngood\nfine\npoison\nnext\n")
+    site.commit(name, {(name, 0): 1})
+    for beyond in 5, 2**63 - 1:
+        assert "no readable record at offset %d" % beyond in refusal_of(lambda beyond=beyond: plan_skip(way, name, name, 0, beyond))
+    skip = plan_skip(way, name, name, 0, 3)
+    assert (skip.shown, skip.first_offset) == ((name, 0, 3, "poison"), 1), skip
+    site.commit(name, {(name, 0): 0})
+    assert "new plan" in refusal_of(skip.execute) and site.committed(name) == {(name, 0): 0}
+    site.commit(name, {(name, 0): 1})
+    skip.execute()
+    assert site.committed(name) == {(name, 0): 4}
 
 
 def a_group_without_an_offset_must_name_the_partition(site: Site, way: Way, name: str) -> None:
@@ -142,7 +158,8 @@ def a_queue_is_refused(site: Site, way: Way, name: str) -> None:
 
 
 SKIP_CASES = (only_the_record_that_was_shown_is_skipped, a_group_without_an_offset_must_name_the_partition, a_recreated_topic_has_other_records,
-              members_of_every_protocol_are_removed_and_cannot_commit, a_skip_needs_to_read_the_group_and_the_topic, a_queue_is_refused)
+              members_of_every_protocol_are_removed_and_cannot_commit, a_skip_needs_to_read_the_group_and_the_topic, a_queue_is_refused,
+              a_later_record_takes_the_uncommitted_ones_with_it)
 
 
 def skip_cases_at(site: Site) -> list[Callable[[], None]]:

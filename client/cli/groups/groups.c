@@ -19,14 +19,14 @@ static const char usage[] =
     "       penstock groups describe [GROUP]...      (committed offsets, lag, assignments and dead letters)\n"
     "       penstock groups members [GROUP]...\n"
     "       penstock groups reset-offsets GROUP (-t TOPIC[:0,1,..])... WHERE [--execute]\n"
-    "       penstock groups skip GROUP [-t TOPIC:0 [--offset N]] [--execute]      (a poison record)\n"
+    "       penstock groups skip GROUP [-t TOPIC:0 [--offset N [--and-earlier] [--execute]]]\n"
     "       penstock groups delete-offsets GROUP (-t TOPIC[:0,1,..])...\n"
     "       penstock groups delete GROUP...\n"
     "\n"
     "reset-offsets only shows the new offsets unless --execute is given.  The group must have no members.\n"
     "WHERE is one of --to-..., --by-duration, --shift-by and --from-file.\n"
-    "skip shows the group's next record.  With --execute it removes the members, which join again, and\n"
-    "moves the group past that record.  First stop any consumer that commits without joining the group.\n"
+    "skip shows a poison record.  With --execute it removes the members, which join again, and moves\n"
+    "the group past that record.  First stop any consumer that commits without joining the group.\n"
     "TIME-LAG is the age of the oldest unread record.  describe names a transaction that holds records.\n"
     "For a share group, the offsets are its start offsets, and the lag counts its unfinished records.\n"
     "For a streams group, describe and members also show the tasks.\n";
@@ -38,7 +38,7 @@ static const char examples[] =
     "  penstock groups reset-offsets billing -t orders --to-earliest\n"
     "  penstock groups reset-offsets workers --share -t orders --to-earliest --execute\n"
     "  penstock groups reset-offsets billing --all-topics --by-duration PT1H --execute\n"
-    "  penstock groups skip billing -t orders:0 --execute\n";
+    "  penstock groups skip billing -t orders:0 --offset 5\n";
 
 static bool take_reset(struct groups *groups, enum offset_reset kind)
 {
@@ -157,7 +157,9 @@ static const struct cli_flag flags[] = {
     {0, "digest", "DIGEST", CLI_TEXT(struct groups, digest), "reset-offsets,skip",
      "use the offsets of the plan that printed DIGEST, or fail if the group has changed"},
     {0, "offset", "N", CLI_NUMBER(struct groups, skip_offset, 0, INT64_MAX), "skip",
-     "fail unless the group's next record has offset N"},
+     "the poison record's offset, from your application's log (default: show the first uncommitted record)"},
+    {0, "and-earlier", NULL, CLI_SWITCH(struct groups, skips_earlier), "skip",
+     "also pass the uncommitted records before it, which your application may not have handled"},
 };
 
 /* ---- what the verbs share ---- */

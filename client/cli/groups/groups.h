@@ -42,6 +42,7 @@ struct groups {
     const char *reset_file; /* with RESET_OFFSET, the file that holds the offsets */
     const char *digest;
     int64_t skip_offset; /* -1: not given */
+    bool skips_earlier;
     bool export_csv;
     /* Receives the partitions after a reset or a deletion of offsets; may be NULL. */
     void (*on_done)(const char *group, const struct offsets_plan *plan);

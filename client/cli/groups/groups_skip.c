@@ -38,7 +38,7 @@ static bool print_skipped_record(const struct groups *groups, const struct skip_
     }
     cli_printf(stdout, "%s:%d, offset %" PRId64 "%s%s\n", topic, plan->change.partition, plan->record.offset,
                plan->is_aborted ? ", aborted" : "",
-               plan->change.old < 0 ? " (the first record, because the group has no offset here)" : "");
+               plan->change.old < 0 ? " (the group has no committed offset here)" : "");
     print_skipped_part("time", str_null(), str_of(when_format(plan->record.timestamp_ms, "none", time)));
     print_skipped_part(
         "key", str_null(),
@@ -64,6 +64,7 @@ static void print_skip_json(const struct group_state *group, const struct skip_p
     json_put_text(json, "topic", plan->change.topic);
     json_put_number(json, "partition", plan->change.partition);
     json_put_number(json, "offset", plan->record.offset);
+    json_put_number(json, "first_offset", plan->first_offset);
     json_put_known(json, "committed", plan->change.old);
     json_put_bool(json, "aborted", plan->is_aborted);
     json_put_number(json, "members", group->member_count);
@@ -80,17 +81,34 @@ static void print_skip_json(const struct group_state *group, const struct skip_p
     json_line_end(stdout);
 }
 
+static bool passes_earlier_records(const struct skip_plan *plan)
+{
+    return plan->first_offset < plan->record.offset;
+}
+
 static void print_skip_outcome(const struct group_state *group, const struct skip_plan *plan, bool is_done)
 {
-    fputs(is_done ? "Skipped this record." : "Nothing was changed.", stdout);
+    puts(is_done ? "Skipped this record." : "Nothing was changed.");
+    if (passes_earlier_records(plan))
+        printf("The group %s the uncommitted records before it, from offset %" PRId64 " to %" PRId64 ".\n"
+               "If your application has not handled them, it never will.\n",
+               is_done ? "has also passed" : "would also pass", plan->first_offset, plan->record.offset - 1);
     if (group->member_count > 0)
-        printf("  The skip %s %d member%s.  A running member joins again,\nand repeats what it has not "
-               "committed.",
+        printf("The skip %s %d member%s.  A running member joins again, and repeats what it has not "
+               "committed.\n",
                is_done ? "removed" : "would remove", group->member_count,
                cli_plural((uint64_t)group->member_count));
-    if (!is_done)
-        printf("  To skip this record, add:\n  --execute --digest %.*s", STR_FORMAT(plan->digest));
-    putchar('\n');
+}
+
+static void print_skip_advice(const struct skip_plan *plan, bool is_named)
+{
+    if (is_named)
+        printf("To skip, add:\n  --execute --digest %.*s\n", STR_FORMAT(plan->digest));
+    else
+        printf(
+            "This is only the group's first uncommitted record, and the poison record may be a later one.\n"
+            "Take its offset from your application's log, and add:\n  -t %.*s:%d --offset N\n",
+            STR_FORMAT(plan->change.topic), plan->change.partition);
 }
 
 static bool read_skip_flags(const struct groups *groups, struct skip_request *ret)
@@ -112,23 +130,27 @@ int groups_skip(void *arg)
     struct groups *groups = arg;
     const struct cli *cli = &groups->cli;
     struct group_state group = {str_of(cli->argv[1]), -1};
-    bool has_text = !cli->json && !cli->quiet, ok;
+    bool has_text = !cli->json && !cli->quiet, has_digest = groups->digest != NULL, ok;
     struct skip_request request;
     struct skip_plan plan;
 
     if (!read_skip_flags(groups, &request))
         return cli_usage(cli, "name one partition, as in -t orders:0");
+    if (cli->execute && request.offset < 0 && !has_digest)
+        return cli_usage(cli, "name the record as your application's log does, as in -t orders:0 --offset 5; "
+                              "the group's first uncommitted record may be a healthy one");
     if (!groups_connect(groups))
         return CLI_FAILED;
     ok = group_plan_skip(&groups->client, &group, &request, &plan);
     if (ok && has_text && !print_skipped_record(groups, &plan))
         return CLI_FAILED;
-    if (ok && cli->execute && request.offset < 0 && str_is_null(request.digest)) {
-        if (has_text && !plan.follows_skip)
-            printf("Waiting %d seconds to see that the group is stuck here.\n", SKIP_WATCH_S);
-        fflush(stdout);
-        ok = group_check_stuck(&groups->client, &group, &plan);
-    }
+    if (ok && cli->execute && passes_earlier_records(&plan) && !has_digest && !groups->skips_earlier)
+        ok = group_fail(&groups->client, KAFKA_INVALID_REQUEST,
+                        "nothing was skipped, because the group would also pass the uncommitted records from "
+                        "offset %" PRId64 " to %" PRId64
+                        "; if your application has handled them or can do without them, add --and-earlier",
+                        plan.first_offset, plan.record.offset - 1);
+    fflush(stdout);
     if (!ok || (cli->execute && !group_skip(&groups->client, &group, &plan))) {
         groups_report(groups, cli->argv[1]);
         return CLI_FAILED;
@@ -137,5 +159,7 @@ int groups_skip(void *arg)
         print_skip_outcome(&group, &plan, cli->execute);
     else if (!cli->quiet)
         print_skip_json(&group, &plan, cli->execute);
+    if (has_text && !cli->execute)
+        print_skip_advice(&plan, request.offset >= 0 || has_digest);
     return CLI_OK;
 }

@@ -76,7 +76,7 @@ static bool commit_targets(struct group_change *it)
                                             .expected_offset = is_skip ? it->plan->at->old : 0};
     struct offset_commit_response response;
 
-    FILL_TOPICS(it, request, name, change->target, -1, -1, str_of(is_skip ? SKIP_METADATA : ""));
+    FILL_TOPICS(it, request, name, change->target, -1, -1, STR_LITERAL(""));
     if (!send_change(it, API_OFFSET_COMMIT, 9, 2, &request, &response))
         return false;
     NOTE_RESULTS(it, response.topics, name, str_null());

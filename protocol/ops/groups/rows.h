@@ -22,7 +22,6 @@ struct partition_lag {
     bool has_share_lag;    /* the start offset counts as committed, and later records may be finished too */
     bool has_next;         /* partition_lag_set_next has been called */
     bool has_only_markers; /* only transaction markers follow the committed offset */
-    bool follows_skip;     /* the commit is that of a skip */
     bool is_left;          /* the group no longer reads the topic, so the totals leave the row out */
 };
 

@@ -1,4 +1,5 @@
-/* A digest is HASH.PARTITION.OFFSET.TOPIC. The hash covers the group, the topic's id and the record. */
+/* A digest is HASH.PARTITION.OFFSET.TOPIC. The hash covers the group, its offset, the topic's id and the
+ * record. */
 #include "protocol/ops/groups/skip.h"
 
 #include "common/crc32c.h"
@@ -29,8 +30,9 @@ struct skip_search {
 static bool refuse_moved_group(struct group_client *client, struct skip_plan *plan)
 {
     plan->is_outdated = true;
-    return group_fail(client, KAFKA_INVALID_REQUEST,
-                      "the group is no longer at that record, so nothing was skipped; request a new plan");
+    return group_fail(
+        client, KAFKA_INVALID_REQUEST,
+        "the group is no longer where the plan found it, so nothing was skipped; request a new plan");
 }
 
 static bool fail_like_reader(struct skip_search *it)
@@ -72,6 +74,7 @@ static bool write_skip_digest(struct skip_search *it, struct skip_plan *plan)
 {
     uint32_t hash = crc32c(plan->batch.crc, it->topic.id.bytes, sizeof it->topic.id.bytes);
 
+    hash ^= (uint32_t)plan->change.old;
     plan->digest =
         str_of(arena_printf(it->client->arena, "%08" PRIx32 ".%d.%" PRId64 ".%.*s",
                             crc32c(hash, it->group->name.at, it->group->name.length), plan->change.partition,
@@ -79,13 +82,28 @@ static bool write_skip_digest(struct skip_search *it, struct skip_plan *plan)
     return !str_is_null(plan->digest) || group_lacks_memory(it->client);
 }
 
-/* A consumer with isolation.level=read_uncommitted, which is Java's default, also gets aborted records. So a
- * partition can have two next records, and `ret_visible` gets the offset of the one that is not aborted. */
+/* A consumer with isolation.level=read_uncommitted, which is Java's default, also gets aborted records. So
+ * there can be two next records. `next` is the first, and becomes the plan unless the request names the
+ * other. `ret_visible` gets the offset of the one that is not aborted. */
+static bool choose_next_record(struct skip_search *it, int32_t partition, const struct skip_plan *next,
+                               int64_t end, int64_t *ret_visible)
+{
+    struct skip_plan visible = *next;
+
+    if (next->record.offset >= 0 && (next->batch.attributes & RECORD_BATCH_TRANSACTIONAL) != 0 &&
+        !read_next_record(it, partition, next->record.offset, end, true, &visible))
+        return false;
+    *ret_visible = visible.record.offset;
+    *it->plan = *ret_visible >= 0 && *ret_visible == it->request.offset ? visible : *next;
+    it->plan->is_aborted = it->plan->record.offset != *ret_visible;
+    return true;
+}
+
 static bool search_partition(struct skip_search *it, const struct partition_lag *row, int64_t *ret_visible)
 {
-    int64_t from = row->offsets.committed < 0 ? 0 : row->offsets.committed, stable;
+    int64_t from = row->offsets.committed < 0 ? 0 : row->offsets.committed, stable, first;
     const char *name = arena_printf(it->client->arena, "%.*s:%d", STR_FORMAT(row->topic), row->partition);
-    struct skip_plan next, visible;
+    struct skip_plan next;
 
     if (name == NULL)
         return group_lacks_memory(it->client);
@@ -104,14 +122,16 @@ static bool search_partition(struct skip_search *it, const struct partition_lag 
     it->choices = it->choice_count == 0 ? name : arena_printf(it->client->arena, "%s, %s", it->choices, name);
     if (it->choices == NULL || it->choice_count++ > 0)
         return it->choices != NULL || group_lacks_memory(it->client);
-    visible = next;
-    if ((next.batch.attributes & RECORD_BATCH_TRANSACTIONAL) != 0 &&
-        !read_next_record(it, row->partition, from, stable, true, &visible))
+    if (!choose_next_record(it, row->partition, &next, stable, ret_visible))
         return false;
-    *ret_visible = visible.record.offset;
-    *it->plan = *ret_visible >= 0 && *ret_visible == it->request.offset ? visible : next;
-    it->plan->is_aborted = it->plan->record.offset != *ret_visible;
-    it->plan->follows_skip = row->follows_skip;
+    first = it->plan->record.offset;
+    if (it->request.offset >= stable)
+        it->plan->record.offset = -1;
+    else if (it->request.offset > first &&
+             !(read_next_record(it, row->partition, it->request.offset, stable, false, &next) &&
+               choose_next_record(it, row->partition, &next, stable, ret_visible)))
+        return false;
+    it->plan->first_offset = first;
     it->plan->change = (struct offset_change){row->topic, row->partition, row->offsets.committed,
                                               it->plan->record.offset + 1};
     return write_skip_digest(it, it->plan);
@@ -128,17 +148,16 @@ static bool is_skip_candidate(const struct skip_request *request, const struct p
 
 static bool refuse_other_record(struct skip_search *it)
 {
-    const struct skip_plan *plan = it->plan;
-    int64_t wanted = it->request.offset;
+    int64_t wanted = it->request.offset, first = it->plan->first_offset;
 
-    it->plan->is_outdated = true;
+    it->plan->is_outdated = wanted < first;
+    if (wanted < first)
+        return group_fail(it->client, KAFKA_INVALID_REQUEST,
+                          "the group is past offset %" PRId64 " already: its next record in %s is %" PRId64,
+                          wanted, it->choices, first);
     return group_fail(it->client, KAFKA_INVALID_REQUEST,
-                      "the group's next record in %s has the offset %" PRId64 ", not %" PRId64
-                      ", so nothing was skipped%s",
-                      it->choices, plan->record.offset, wanted,
-                      wanted > plan->record.offset
-                          ? "; to pass the records between them too, stop the members and reset the offset"
-                          : "");
+                      "%s has no readable record at offset %" PRId64 "; check the partition and the offset",
+                      it->choices, wanted);
 }
 
 static bool check_only_choice(struct skip_search *it, int64_t visible)
@@ -246,21 +265,6 @@ bool group_plan_skip(struct group_client *client, struct group_state *group,
             ok = search_partition(&it, &group->lags.at[i], &visible);
     blocking_client_free(&it.reader.base);
     return ok && check_only_choice(&it, visible);
-}
-
-bool group_check_stuck(struct group_client *client, struct group_state *group, struct skip_plan *plan)
-{
-    const struct skip_request again = {str_null(), ALL_PARTITIONS, -1, plan->digest};
-
-    if (plan->follows_skip)
-        return group_fail(client, KAFKA_INVALID_REQUEST,
-                          "the record before this one was skipped already, and the group has not committed "
-                          "since; to skip this one too, give its partition and its offset");
-    for (int i = 0; i < SKIP_WATCH_S; i++)
-        if (!client->sender->wait(client->sender, 1000000))
-            return group_fail(client, KAFKA_REQUEST_TIMED_OUT, "nothing was skipped");
-    *group = (struct group_state){group->name, -1};
-    return group_plan_skip(client, group, &again, plan);
 }
 
 bool group_skip(struct group_client *client, struct group_state *group, struct skip_plan *plan)

@@ -6,12 +6,10 @@
 #include "protocol/ops/groups/plan.h"
 #include "protocol/record_batch.h"
 
-#define SKIP_WATCH_S 6 /* most clients commit every five seconds */
-
 struct skip_request {
     struct str topic;  /* null: any */
     int32_t partition; /* or ALL_PARTITIONS; needs the topic */
-    int64_t offset;    /* of the record, or -1; needs the partition */
+    int64_t offset;    /* of the record; needs the partition; -1: the group's first uncommitted one */
     struct str digest; /* unless null, the plan must be the earlier one that had this digest */
 };
 
@@ -21,19 +19,18 @@ struct skip_plan {
     struct record record;
     struct record_batch_info batch;
     bool is_aborted;
-    bool follows_skip; /* the group has committed nothing here since the last skip */
-    struct str digest; /* names the record */
-    bool is_outdated;  /* the reason for a failure: the group is not, or no longer, at the named record */
+    int64_t first_offset; /* if it is below the record's, the group passes the records from here on too */
+    struct str digest;    /* names the record and the group's position */
+    bool is_outdated;     /* the reason for a failure: the group has moved, or is past the named record */
 };
 
-/* Finds the group's next record, and changes nothing. It fails with INVALID_REQUEST, and names the choices,
- * unless the request fits exactly one record. The group's first three fields must be set. */
+/* Finds the record, and changes nothing. It fails with INVALID_REQUEST, and names the choices, unless the
+ * request fits exactly one record. The group's first three fields must be set.
+ *
+ * Consumers commit only now and then, so the first uncommitted record is often healthy. Offer a person the
+ * skip only of a record whose offset they have named. */
 MUST_CHECK bool group_plan_skip(struct group_client *client, struct group_state *group,
                                 const struct skip_request *request, struct skip_plan *ret);
-/* For a plan whose record the user has not named. Fails if the group has not committed since the last skip,
- * or if it moves within SKIP_WATCH_S. So a repeated command does not skip a second record. */
-MUST_CHECK bool group_check_stuck(struct group_client *client, struct group_state *group,
-                                  struct skip_plan *plan);
 /* Removes the members and commits, in one step of the coordinator. */
 MUST_CHECK bool group_skip(struct group_client *client, struct group_state *group, struct skip_plan *plan);
 

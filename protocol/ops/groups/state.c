@@ -282,8 +282,7 @@ static bool describe_batch(struct group_batch *batch)
             }                                                                                                \
     } while (0)
 #define TAKE_COMMIT                                                                                          \
-    (row->offsets.committed = found->committed_offset, row->leader_epoch = found->committed_leader_epoch,    \
-     row->follows_skip = str_equal_text(found->metadata, SKIP_METADATA))
+    (row->offsets.committed = found->committed_offset, row->leader_epoch = found->committed_leader_epoch)
 
 static bool fetch_share_offsets(struct group_batch *batch)
 {

@@ -8,9 +8,6 @@
 #include "protocol/ops/groups/rows.h"
 #include "protocol/ops/transactions/holder.h"
 
-/* The metadata of a skip's commit. It is valid base64, because Kafka Streams decodes what it finds there. */
-#define SKIP_METADATA "penstock/skipped"
-
 struct group_reader {
     struct str id, client_id;
     struct str host;    /* as Java writes it: "/10.0.0.1" */

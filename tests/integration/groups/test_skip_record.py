@@ -1,15 +1,12 @@
 """Skipping a poison record through the command and the JSON API.  tests/cluster/scenarios/test_groups_in_cluster.py has the shared cases too."""
-import os
 import shutil
-import signal
 import subprocess
-from concurrent.futures import ThreadPoolExecutor
 
 from tests.harness.group_cases import SETTINGS, Api, Command, Site, refusal_of
 from tests.harness.groups import GroupClient, commit_request, encode_assignment, encode_subscription
 from tests.harness.http_api import plain_users
 from tests.harness.messages import ask
-from tests.harness.penstock import BUILD, Broker, durable_files, run, wait_for
+from tests.harness.penstock import Broker, durable_files, run, wait_for
 from tests.harness.skip_cases import UNKNOWN_MEMBER_ID, plan_skip, skip_cases_at
 from tests.harness.skips import left_out
 from tests.harness.transactions import Producer
@@ -35,6 +32,8 @@ def markers_are_no_records_and_aborted_records_are_ambiguous() -> None:
         assert "the next record is 4 for a consumer with isolation.level=read_committed, and the aborted record 2" in refusal_of(
             lambda way=way: plan_skip(way, "txn"))
         assert plan_skip(way, "txn", "txn", 0, 2).shown == ("txn", 0, 2, "aborted")
+        assert "no readable record at offset 5" in refusal_of(lambda way=way: plan_skip(way, "txn", "txn", 0, 5))
+        assert [plan_skip(way, "txn", "txn", 0, offset).first_offset for offset in (4, 6)] == [4, 2]
         plan_skip(way, "txn", "txn", 0, 4).execute()
         assert site.committed("txn") == {("txn", 0): 5, ("txn", 1): 1} and plan_skip(way, "txn").shown == ("txn", 0, 6, "next")
 
@@ -64,8 +63,10 @@ def a_skip_survives_a_kill_while_a_member_is_about_to_join() -> None:
     site.fill("killed", 5)
     generation, member = join("killed")
     joining = {"groupId": "killed", "sessionTimeoutMs": 600000, "protocolType": "consumer", "protocols": [{"name": "range", "metadata": b""}]}
-    assert ask(broker.client(), "JoinGroup", 4, joining)["memberId"]
+    joining["memberId"] = ask(broker.client(), "JoinGroup", 4, joining)["memberId"]
+    assert joining["memberId"]
     plan_skip(Api(site), "killed", "killed", 0).execute()
+    assert ask(broker.client(), "JoinGroup", 4, joining)["errorCode"] == UNKNOWN_MEMBER_ID
     broker.kill()
     start_again()
     assert GroupClient(broker.port).commit("killed", {("killed", 0): 0}, generation, member) == UNKNOWN_MEMBER_ID
@@ -84,17 +85,15 @@ def a_skip_that_cannot_be_written_is_no_success() -> None:
     assert "new plan" in refusal_of(skip.execute) and site.committed("killed") == {("killed", 0): 2}
 
 
-def one_command_does_not_skip_for_a_group_that_moves() -> None:
-    site.fill("moving", 5)
-    site.commit("moving", {("moving", 0): 1})
-    with subprocess.Popen([os.path.join(BUILD, "penstock"), "groups", "skip", "moving", "--execute", "-b", "127.0.0.1:%d" % broker.port],
-                          stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as command:
-        assert any(line.startswith("Waiting") for line in command.stdout)
-        command.send_signal(signal.SIGSTOP)  # so that the commit comes first on a slow machine too
-        site.commit("moving", {("moving", 0): 2})
-        command.send_signal(signal.SIGCONT)
-        assert "no longer at that record" in command.stderr.read() and command.wait() == 1
-    assert site.committed("moving") == {("moving", 0): 2}
+def the_command_skips_no_record_that_the_user_has_not_named() -> None:
+    site.fill("vague", 5)
+    site.commit("vague", {("vague", 0): 1})
+    shown = site.must("groups skip vague")
+    assert "may be a later one" in shown and "--execute" not in shown, shown
+    assert "would also pass the uncommitted records before it, from offset 1 to 2" in site.must("groups skip vague -t vague:0 --offset 3")
+    for flags, advice in ("", "--offset 5"), ("-t vague:0 --and-earlier", "--offset 5"), ("-t vague:0 --offset 3", "from offset 1 to 2; if"):
+        refused = site.run("groups skip vague --execute " + flags)
+        assert refused.returncode != 0 and advice in refused.stderr and site.committed("vague") == {("vague", 0): 1}, refused
 
 
 def one_command_frees_a_crash_loop_and_its_repeat_does_nothing() -> None:
@@ -105,26 +104,21 @@ def one_command_frees_a_crash_loop_and_its_repeat_does_nothing() -> None:
             "-X", "auto.commit.interval.ms=600000", "-X", "heartbeat.interval.ms=100"]
     site.fill("loop", 0)
     site.must("produce -t loop -K : -H trace=7", "a:good\nb:poison\x1b[2J\nc:next\n")
-    site.commit("loop", {("loop", 0): 1})
+    site.commit("loop", {("loop", 0): 0})
+    line = "groups skip loop -t loop:0 --offset 1 --and-earlier --execute"
     with subprocess.Popen(kcat, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as crashed:
-        assert crashed.stdout.readline().startswith("poison")
+        assert crashed.stdout.readline() == "good\n" and crashed.stdout.readline().startswith("poison")
         crashed.kill()
     with subprocess.Popen(kcat, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as restarted:
         try:
-            shown = site.must("groups skip loop --execute")
+            shown = site.must(line)
             assert all(text in shown for text in ("loop:0, offset 1\n", "key     b\n", "header  trace=7\n", "poison\\x1b[2J\n", "Skipped")), shown
+            assert "has also passed the uncommitted records before it, from offset 0 to 0" in shown, shown
             assert restarted.stdout.readline() == "next\n"
-            again = site.run("groups skip loop --execute")
-            assert again.returncode == 1 and "skipped already" in again.stderr and site.committed("loop") == {("loop", 0): 2}, again
+            again = site.run(line)
+            assert again.returncode == 1 and "past offset 1 already" in again.stderr and site.committed("loop") == {("loop", 0): 2}, again
         finally:
             restarted.kill()
-
-
-def commands_that_wait() -> None:
-    with ThreadPoolExecutor() as pool:
-        for case in [pool.submit(one_command_does_not_skip_for_a_group_that_moves),
-                     pool.submit(one_command_frees_a_crash_loop_and_its_repeat_does_nothing)]:
-            case.result()
 
 
 def start_again() -> None:
@@ -139,6 +133,7 @@ broker = Broker("data", [*SETTINGS, "listeners=PLAINTEXT://127.0.0.1:0,USERS://1
                          "share.coordinator.state.topic.num.partitions=1", "transaction.state.log.num.partitions=1"], http=True, faults=True).start()
 site = Site({1: broker}, broker.port_of("USERS"))
 run(*skip_cases_at(site), markers_are_no_records_and_aborted_records_are_ambiguous, an_open_transaction_is_named,
-    the_coordinator_compares_the_offset_before_it_removes_members, commands_that_wait, a_skip_survives_a_kill_while_a_member_is_about_to_join,
+    the_coordinator_compares_the_offset_before_it_removes_members, the_command_skips_no_record_that_the_user_has_not_named,
+    one_command_frees_a_crash_loop_and_its_repeat_does_nothing, a_skip_survives_a_kill_while_a_member_is_about_to_join,
     a_skip_that_cannot_be_written_is_no_success)
 broker.stop()

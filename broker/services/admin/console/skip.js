@@ -9,6 +9,9 @@ import { plural } from './text.js';
 /** @param {Api['SkipPlan']} plan */
 const placeOf = ({ topic, record }) => `${topic}:${record.partition}, offset ${record.offset}`;
 
+/** @param {Api['SkipPlan']} plan */
+const earlierOf = ({ first_offset: first, record }) => first < record.offset && `the uncommitted records from offset ${first} to ${record.offset - 1}`;
+
 /**
  * The plan has the record's bytes, and the record's own route decodes them.
  * @param {{plan: Api['SkipPlan']}} props
@@ -50,20 +53,23 @@ export function Skip({ names: [group] }) {
           <option value="">The one with unread records</option>
           ${partitions.filter((p) => p.lag !== 0).map((p) => html`<option>${`${p.topic}:${p.partition}`}</option>`)}
         </select><//>
-        ${topic && html`<${Field} label="Offset"><input type="number" min="0" placeholder="The next" value=${form.offset} onInput=${set('offset')} /><//>`}
+        ${topic && html`<${Field} label="Offset"><input type="number" min="0" value=${form.offset} onInput=${set('offset')} /><//>`}
       </div>
       <div class="tools"><button class=${plan ? '' : 'main'} disabled=${action.busy}>Show the record</button></div>
     </form>`}<//>
     <${Refused} problem=${last.subject === subject && action.problem} />
     <div role="status">
       ${plan && html`<h2>${placeOf(plan)}</h2>`}
-      ${done && html`<p class="note"><span>Skipped ${placeOf(done)}. <a href=${link(['groups', group])}>Back to the group</a></span></p>`}
+      ${done && html`<p class="note"><span>Skipped ${placeOf(done)}${earlierOf(done) && `, and ${earlierOf(done)}`}. <a href=${link(['groups', group])}>Back to the group</a></span></p>`}
     </div>
     ${plan && html`
       <${Shown} key=${plan.digest} plan=${plan} />
-      ${plan.committed == null && html`<p class="note">The group has no committed offset here, so this is the partition's first record.</p>`}
+    `}
+    ${plan && form.offset === '' && html`<p class="note">This is only the group's first uncommitted record, and the poison record may be a later one. Choose its partition, and enter its offset from your application's log.</p>`}
+    ${plan && form.offset !== '' && html`
+      ${earlierOf(plan) && html`<p class="note">The group also passes ${earlierOf(plan)}. If your application has not handled them, it never will.</p>`}
       ${plan.members > 0 && html`<p class="intro">The skip removes ${plural(plan.members, 'member')}. A running member joins again, and repeats what it has not committed.</p>`}
-      <div class="pages"><button type="button" class="danger" disabled=${action.busy} onClick=${() => action.run(plan.digest)}>Skip this record</button></div>
+      <div class="pages"><button type="button" class="danger" disabled=${action.busy} onClick=${() => action.run(plan.digest)}>${earlierOf(plan) ? 'Skip all these records' : 'Skip this record'}</button></div>
     `}
   `;
 }

@@ -33,6 +33,7 @@ static void put_skip_plan(struct http_call *call, const struct group_state *grou
     json_open(to, NULL, '{');
     json_put_text(to, "topic", plan->change.topic);
     json_put_known(to, "committed", plan->change.old);
+    json_put_number(to, "first_offset", plan->first_offset);
     json_put_number(to, "members", group->member_count);
     json_put_text(to, "digest", plan->digest);
     json_open(to, "record", '{');
