@@ -180,6 +180,8 @@ static struct header_scan scan_backlog(struct partition *source, enum partition_
             scan.producer_id = reader.batch.producer_id;
         }
         scan.has_other_producer |= !reader.is_hidden && reader.batch.producer_id != scan.producer_id;
+        scan.has_plain_batch |=
+            !reader.is_hidden && (reader.batch.attributes & RECORD_BATCH_TRANSACTIONAL) == 0;
         if (!reader.is_hidden)
             scan.records += reader.batch.last_offset + 1 - max_i64(from, reader.batch.base_offset);
         from = reader.batch.last_offset + 1;

@@ -65,6 +65,7 @@ struct header_scan {
     /* Of the first batch with records; the timestamp is -1 if none was found. */
     int64_t timestamp_ms, producer_id;
     bool has_other_producer; /* a later batch that was read */
+    bool has_plain_batch;    /* one that was read is in no transaction */
 };
 
 /* Counts in the same way the records from `from` on that are in or behind an open transaction. Those of

@@ -448,6 +448,7 @@ static int queues_describe(void *arg)
     struct str name = str_of(command->cli.argv[1]);
     struct queue_description found;
     struct queue_status status;
+    int code;
 
     if (!connect_queue_client(command))
         return CLI_FAILED;
@@ -471,9 +472,12 @@ static int queues_describe(void *arg)
                        RULE_LABEL_WIDTH, "filter", STR_FORMAT(found.filter));
     }
     if (!found.is_complete)
-        return report_incomplete_queue(&command->cli);
-    return found.is_blocked ? report_blocked_queue(&command->cli)
-                            : queue_source_check(&command->cli, &command->client, &found.rules);
+        code = report_incomplete_queue(&command->cli);
+    else if (found.is_blocked)
+        code = report_blocked_queue(&command->cli);
+    else
+        code = queue_source_check(&command->cli, &command->client, &found.rules);
+    return command->watches ? CLI_OK : code; /* a queue that needs a repair is worth watching */
 }
 
 static int queues_show(void *arg)
