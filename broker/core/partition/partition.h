@@ -46,7 +46,7 @@ enum partition_fault {
 
 enum txn_trouble {
     TXN_HANGS = 1,        /* the broker cannot end an open transaction */
-    TXN_HOLDS_OTHERS = 2, /* one has been open for TXN_LONG_MS, and other producers' records wait behind it */
+    TXN_HOLDS_OTHERS = 2, /* one has been open for long, and other producers' records wait behind it */
 };
 
 struct partition {

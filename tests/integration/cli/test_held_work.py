@@ -43,12 +43,20 @@ def findings():
     return {one["check"]: one for one in broker.get("/overview", login=ROOT)["health"] if "transaction" in (one["check"] or "")}
 
 
+def reported():
+    return {one["held_by"]["topic"]: one["held_by"] for one in findings().get("open_transaction", {}).get("details", [])}
+
+
 def begin_long_transactions():
     """These age while the other cases run."""
-    for topic in "alone", "ledger":
-        assert client.create_topic(topic)[0] == 0
+    assert client.create_topic("shared")[0] == 0
+    for queue in "alone", "streams", "ledger":
+        broker.cli("queues", "create", queue, "-p", "1")
+    for topic in "alone", "shared", "streams", "ledger":
         hold(topic, "long-" + topic)
-    assert client.produce("ledger", batch([b"behind"]))[0] == 0
+    hold("streams", "second-thread")
+    for topic in "shared", "ledger":
+        assert client.produce(topic, batch([b"behind"]))[0] == 0
     assert client.create_topic("lost")[0] == 0
     unknown = Producer(broker.client(), "never-added", epochs=False)
     unknown.added.add(("lost", 0))
@@ -60,12 +68,13 @@ def a_queue_counts_held_jobs_and_names_the_transaction():
     broker.cli("queues", "send", "mail", "before")
     producer = hold("mail", "import")
     broker.cli("queues", "send", "mail", "one", "two")
-    api = broker.get("/queues/mail", login=ROOT), broker.get("/queues", login=ROOT)["queues"][0]
-    for queue in *objects("queues describe mail"), *objects("queues list"), *api:
+    listed = [one for one in objects("queues list") + broker.get("/queues", login=ROOT)["queues"] if one["name"] == "mail"]
+    assert len(listed) == 2
+    for queue in *objects("queues describe mail"), broker.get("/queues/mail", login=ROOT), *listed:
         status = queue["status"]
         assert (status["ready"], status["held"], status["held_by"]["transactional_id"]) == (1, 3, "import"), status
         assert status["held_by"]["command"] == "penstock transactions abort import --execute" and status["held_by"]["producer_id"] == producer.id
-    assert re.search(r"HELD.*\nmail +1 +0 +0 +0 +3 ", penstock("queues list"))
+    assert re.search(r"(?s)HELD.*\nmail +1 +0 +0 +0 +3 ", penstock("queues list"))
     for verb in "delete", "purge":
         text = penstock("queues %s mail --dry-run" % verb)
         assert "4 jobs" in text and "'import'" in text, text
@@ -111,13 +120,23 @@ def a_group_names_it_and_any_id_is_safe_in_a_shell():
 
 
 def the_status_names_a_long_transaction_that_holds_others():
-    finding = wait_for(lambda: findings().get("open_transaction"), "the warning", 90)
-    (detail,) = finding["details"]
-    assert finding["level"] == "warn" and detail["held_by"]["transactional_id"] == "long-ledger" and detail["held_by"]["open_ms"] >= 10000, finding
-    assert b'penstock_health_problems{check="open_transaction"} 1' in broker.send("/metrics", login=ROOT).read()
+    held = wait_for(lambda: "ledger" in (found := reported()) and found, "the warning", 90)
+    assert held["ledger"]["transactional_id"] == "long-ledger" and held.pop("ledger")["open_ms"] >= 10000
+    assert all(one["open_ms"] > 35000 for one in held.values()), "an application may commit every 30 s: %s" % held
+    assert findings()["open_transaction"]["level"] == "warn"
+    assert re.search(rb'penstock_health_problems{check="open_transaction"} [1-3]', broker.send("/metrics", login=ROOT).read())
+    wait_for(lambda: len(reported()) == 3, "the later warnings", 120)
     text = penstock("status")
-    assert "'long-ledger'" in text and "long-alone" not in text, text
-    assert [one["held_by"]["topic"] for one in objects("status") if one.get("state") == "open_transaction"] == ["ledger"]
+    assert "'long-ledger'" in text and "long-alone" not in text and "second-thread" not in text, text
+    assert sorted(one["held_by"]["topic"] for one in objects("status") if one.get("state") == "open_transaction") == ["ledger", "shared", "streams"]
+
+
+def of_two_transactions_the_older_is_named_first():
+    broker.cli("transactions", "abort", "long-shared", "--execute")
+    for txn_id in "long-streams", "second-thread":
+        text = wait_for(lambda txn_id=txn_id: "'%s'" % txn_id in (found := penstock("queues describe streams")) and found, txn_id)
+        follow_advice(text)
+    wait_for(lambda: list(reported()) == ["ledger"], "the end of their warnings")
 
 
 def an_id_is_shown_only_to_those_who_may_describe_it():
@@ -153,5 +172,5 @@ broker = Broker("held", ["listeners=PLAINTEXT://127.0.0.1:0,USERS://127.0.0.1:0"
 client = broker.client()
 run(begin_long_transactions, a_queue_counts_held_jobs_and_names_the_transaction, delayed_jobs_are_held_too_and_a_purge_removes_them,
     a_group_names_it_and_any_id_is_safe_in_a_shell, the_status_names_a_long_transaction_that_holds_others,
-    an_id_is_shown_only_to_those_who_may_describe_it, the_remedies_of_the_status_end_its_reports)
+    of_two_transactions_the_older_is_named_first, an_id_is_shown_only_to_those_who_may_describe_it, the_remedies_of_the_status_end_its_reports)
 broker.stop()

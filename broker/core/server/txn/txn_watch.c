@@ -4,6 +4,8 @@
 #include "broker/core/group/core/offset_requests.h"
 #include "broker/core/group/core/table.h"
 #include "broker/core/log/manager/log_manager.h"
+#include "broker/core/metadata/configs/queue_configs.h"
+#include "broker/core/metadata/metadata.h"
 #include "broker/core/options/options.h"
 #include "broker/core/partition/batch_reader.h"
 #include "broker/core/partition/partition_log.h"
@@ -21,8 +23,9 @@
 #include <stdlib.h>
 
 #define IDLE_PAUSE_MS  2500
-#define DOUBT_PAUSE_MS 250  /* the longest pause while a transaction is in doubt */
-#define OLD_TXN_MS     5000 /* from this age on, and this often, the watch asks about any transaction */
+#define DOUBT_PAUSE_MS 250   /* the longest pause while a transaction is in doubt */
+#define OLD_TXN_MS     5000  /* from this age on, and this often, the watch asks about any transaction */
+#define SLOW_TXN_MS    40000 /* Kafka Streams may commit every 30 s, and the default timeout is 60 s */
 #define SETTLE_WAIT_MS 2000
 #define PASS_BYTES_MAX (256u << 20)
 #define TXN_SCAN_BYTES (1u << 20)
@@ -97,18 +100,33 @@ static bool set_txn_trouble(struct partition *partition, enum txn_trouble troubl
     return false;
 }
 
-/* A long transaction that delays only its own records, such as an import, is no problem. The first scan is
- * bounded, so the last batch is read too. */
-static bool holds_other_producers(struct partition *partition, const struct log_open_txn *oldest)
+static bool partition_has_jobs(const struct api_env *api, const struct partition *partition)
 {
-    struct log_offsets offsets;
-    struct header_scan last;
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+    bool has_jobs = !str_is_null(queue_of_topic(image, partition_topic(partition)));
 
-    if (oldest->age_ms < TXN_LONG_MS || partition->internal || !partition_offsets(partition, &offsets))
+    metadata_release(image);
+    return has_jobs;
+}
+
+/* A long transaction that delays only its own records, such as an import, is no problem. The threads of a
+ * healthy application delay each other's transactions, so only plain jobs count early. The scan from the
+ * start is bounded, so the last batch is read too. */
+static bool holds_other_producers(const struct api_env *api, struct partition *partition,
+                                  const struct log_open_txn *oldest)
+{
+    bool is_slow = oldest->age_ms >= SLOW_TXN_MS;
+    struct header_scan first, last;
+    struct log_offsets offsets;
+
+    if (oldest->age_ms < TXN_LONG_MS || partition->internal || !partition_offsets(partition, &offsets) ||
+        (!is_slow && !partition_has_jobs(api, partition)))
         return false;
+    first = scan_held_records(partition, 0);
     last = scan_held_records(partition, offsets.high_watermark - 1);
-    return (last.records > 0 && last.producer_id != oldest->producer_id) ||
-           scan_held_records(partition, 0).has_other_producer;
+    if (!is_slow)
+        return first.has_plain_batch || last.has_plain_batch;
+    return first.has_other_producer || (last.timestamp_ms >= 0 && last.producer_id != oldest->producer_id);
 }
 
 static void collect_open_txns(struct txn_pass *pass, struct partition *partition)
@@ -123,7 +141,7 @@ static void collect_open_txns(struct txn_pass *pass, struct partition *partition
     if (!is_led || count == 0 || open[0].age_ms < OLD_TXN_MS)
         set_txn_trouble(partition, TXN_HANGS, false);
     set_txn_trouble(partition, TXN_HOLDS_OTHERS,
-                    is_led && count > 0 && holds_other_producers(partition, open));
+                    is_led && count > 0 && holds_other_producers(pass->api, partition, open));
     for (size_t i = 0; i < count; i++) {
         pass->has_doubts |= open[i].is_in_doubt;
         if (is_led && (open[i].is_in_doubt || (pass->is_full && open[i].age_ms >= OLD_TXN_MS)) &&
