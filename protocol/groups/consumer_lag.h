@@ -39,6 +39,7 @@ int64_t consumer_missed(struct consumer_offsets offsets);
 struct next_record {
     int64_t offset; /* the first one after the markers; the end if only markers follow */
     int64_t age_ms; /* by its timestamp; -1 if that is unknown, or there is no record */
+    bool is_busy;   /* the age is unknown only until a download ends, or memory is free */
 };
 
 /* The sum over several partitions.  Start with LAG_TOTAL_INIT. */

@@ -15,7 +15,8 @@ struct batch_facts {
     int64_t after_marker; /* the offset after the marker; 0 if the batch is not a marker */
 };
 
-/* The batch at an offset never changes, so an entry is never stale.  A new entry replaces the old one. */
+/* An entry may outlive a record that compaction removes, whose time still tells how far behind the group is.
+ * A new entry replaces the old one. */
 static struct cached_batch {
     struct hash128 key;
     struct batch_facts facts;
@@ -33,35 +34,39 @@ static struct hash128 hash_batch_position(const struct partition *partition, int
     return siphash128(no_secret, str_of_bytes(key, sizeof key));
 }
 
-static bool read_batch_facts(struct partition *partition, int64_t offset, struct batch_facts *ret)
+static enum pst_status read_batch_facts(struct partition *partition, int64_t offset, struct batch_facts *ret)
 {
-    struct batch_reader reader =
-        BATCH_READER(.partition = partition, .may_block = true, .reads_headers = true, .offset = offset);
-    reader.value_max = STREAM_SMALL_VALUE_BYTES;
-    bool is_known = batch_reader_open(&reader, 1) == PST_OK && batch_reader_next(&reader) == PST_OK;
+    struct batch_reader reader = BATCH_READER(.partition = partition, .shows_expired = true,
+                                              .may_block = true, .reads_headers = true, .offset = offset);
+    enum pst_status status;
 
-    if (is_known) {
+    reader.value_max = STREAM_SMALL_VALUE_BYTES;
+    status = batch_reader_open(&reader, 1);
+    if (status == PST_OK)
+        status = batch_reader_next(&reader);
+    if (status == PST_OK) {
         bool is_marker = (reader.batch.attributes & RECORD_BATCH_CONTROL) != 0;
 
         *ret = (struct batch_facts){.timestamp_ms = reader.batch.max_timestamp_ms,
                                     .after_marker = is_marker ? reader.batch.last_offset + 1 : 0};
     }
-    if (is_known && ret->after_marker == 0 && reader.batch.record_count > 1 &&
+    if (status == PST_OK && ret->after_marker == 0 && reader.batch.record_count > 1 &&
         (reader.batch.attributes & RECORD_BATCH_LOG_APPEND_TIME) == 0) {
-        enum pst_status status = batch_reader_record(&reader);
-
+        status = batch_reader_record(&reader);
         if (status == PST_OK)
             ret->timestamp_ms = reader.record.timestamp_ms;
-        is_known = status == PST_OK || status == PST_EOF; /* compaction may have removed the last records */
+        else if (status == PST_EOF) /* compaction may have removed the last records */
+            status = PST_OK;
     }
     batch_reader_free(&reader);
-    return is_known;
+    return status;
 }
 
-static bool find_batch_facts(struct partition *partition, int64_t offset, struct batch_facts *ret)
+static enum pst_status find_batch_facts(struct partition *partition, int64_t offset, struct batch_facts *ret)
 {
     struct hash128 key = hash_batch_position(partition, offset);
     struct cached_batch *slot = &cache[key.low % CACHE_SLOTS];
+    enum pst_status status;
     bool known;
 
     pthread_mutex_lock(&cache_lock);
@@ -69,25 +74,31 @@ static bool find_batch_facts(struct partition *partition, int64_t offset, struct
     *ret = slot->facts;
     pthread_mutex_unlock(&cache_lock);
     if (known)
-        return true;
-    if (!read_batch_facts(partition, offset, ret))
-        return false;
+        return PST_OK;
+    status = read_batch_facts(partition, offset, ret);
+    if (status != PST_OK)
+        return status;
     pthread_mutex_lock(&cache_lock);
     *slot = (struct cached_batch){key, *ret};
     pthread_mutex_unlock(&cache_lock);
-    return true;
+    return PST_OK;
 }
 
 struct next_record record_find_next(struct partition *partition, int64_t offset, int64_t end, int64_t now_ms)
 {
-    struct batch_facts facts;
+    enum pst_status status = PST_OK;
 
-    for (int i = 0; i <= MARKERS_SKIPPED_MAX && offset < end && find_batch_facts(partition, offset, &facts);
-         i++) {
+    for (int i = 0; i <= MARKERS_SKIPPED_MAX && offset < end; i++) {
+        struct batch_facts facts;
+
+        status = find_batch_facts(partition, offset, &facts);
+        if (status != PST_OK)
+            break;
         if (facts.after_marker == 0) /* a producer's clock may be ahead */
             return (struct next_record){
-                offset, facts.timestamp_ms < 0 ? -1 : max_i64(now_ms - facts.timestamp_ms, 0)};
+                .offset = offset,
+                .age_ms = facts.timestamp_ms < 0 ? -1 : max_i64(now_ms - facts.timestamp_ms, 0)};
         offset = facts.after_marker;
     }
-    return (struct next_record){min_i64(offset, end), -1};
+    return (struct next_record){.offset = min_i64(offset, end), .age_ms = -1, .is_busy = status == PST_BUSY};
 }

@@ -25,7 +25,7 @@ static bool add_listed_group(const struct pst_group_listing *listing, const stru
     table_append("%s", lag->records >= 0 && !is_total_lag_exact(lag) ? "+" : "");
     json_put_bool(table_json(), "lag_exact", is_total_lag_exact(lag));
     table_time_lag(age.oldest_ms);
-    table_append("%s", age.oldest_ms >= 0 && !is_age_complete ? "+" : "");
+    table_append("%s", age.oldest_ms >= 0 && !(is_age_complete && is_total_lag_exact(lag)) ? "+" : "");
     json_put_bool(table_json(), "lag_s_complete", is_age_complete && group->error == KAFKA_NONE);
     json_put_number(table_json(), "held", group_lag_held(&group->lags));
     table_end_row();

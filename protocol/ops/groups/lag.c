@@ -124,8 +124,8 @@ static void read_next_of_rows(const struct group_client *client, struct partitio
         ranges_ask(&(struct records_client){client->sender, arena}, STEP_UNREAD, ranges, count);
     for (size_t i = 0; ranges != NULL && i < count; i++)
         if (ranges[i].error == KAFKA_NONE && ranges[i].listed->unread_offset >= 0)
-            partition_lag_set_next(rows[i], (struct next_record){ranges[i].listed->unread_offset,
-                                                                 ranges[i].listed->unread_age_ms});
+            partition_lag_set_next(rows[i], (struct next_record){.offset = ranges[i].listed->unread_offset,
+                                                                 .age_ms = ranges[i].listed->unread_age_ms});
     arena_free(arena);
 }
 

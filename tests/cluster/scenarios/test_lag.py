@@ -34,6 +34,16 @@ def lag_includes_the_partitions_of_other_brokers() -> None:
     eventually(lambda: 18 in ours.get("/series?names=" + chart)["series"][chart], 60)
 
 
+def a_local_replica_gives_the_age_that_kafka_does_not_report() -> None:
+    routes = Routes(cluster)
+    routes.create("followed", [[3, 1]], {"retention.ms": "-1"})
+    eventually(lambda: routes.to(3).produce("followed", batch([b"v"], 1000)) == (0, 0))
+    assert GroupClient(ours.port).commit(GROUPS[1], {("followed", 0): 0}) == 0
+    eventually(lambda: ours.get("/groups?topic=followed")["groups"][0]["lag_s"])
+    eventually(lambda: [bool(one["lag_s"]) for one in ours.get("/groups/%s/offsets" % GROUPS[1])["partitions"] if one["topic"] == "followed"] == [True])
+    assert routes.leader("followed", 0) == 3
+
+
 def a_reset_moves_all_partitions() -> None:
     for to, value, offset in (("earliest", None, 0), ("latest", None, 10), ("time", 5000, 10), ("time", -1, 0), ("time", 1007, 7)):
         plan = reset(to=to, value=value)[1]
@@ -67,4 +77,4 @@ if __name__ == "__main__":
         cluster.add(2).start()
         cluster.add_apache(3)
         run(lag_includes_the_partitions_of_other_brokers, a_reset_moves_all_partitions, records_are_deleted_and_produced_at_their_leaders,
-            an_unresponsive_leader_prevents_a_partial_reset)
+            a_local_replica_gives_the_age_that_kafka_does_not_report, an_unresponsive_leader_prevents_a_partial_reset)

@@ -9,7 +9,9 @@ import time
 from tests.harness.batches import batch
 from tests.harness.groups import GroupClient
 from tests.harness.penstock import BUILD, Broker, run, wait_for
+from tests.harness.queue_client import tear_off
 from tests.harness.terminal import on_terminal, read_screen, start_on_terminal
+from tests.harness.tiering import EARLIEST_LOCAL, TieredBroker
 from tests.harness.transactions import Producer
 
 HOUR_S = 3600
@@ -52,9 +54,41 @@ def an_unknown_age_is_not_zero():
     assert (listed["lag"], listed["lag_s"], listed["lag_s_complete"]) == (1, None, False), listed
 
 
+def a_partition_without_a_commit_makes_a_lower_bound():
+    commit("partly", {("orders", 1): 2})
+    assert re.search(r"partly .* 0\+ +0s\+", broker.cli("groups", "list"))
+
+
+def expired_records_count_in_the_time_lag_as_in_the_lag():
+    broker.cli("topics", "create", "brief", "-c", "penstock.ttl.ms=%d" % (2 * HOUR_S * 1000))
+    for hours in 5, 1:
+        assert client.produce("brief", batch([b"v"], int(time.time() - hours * HOUR_S - 90) * 1000))[0] == 0
+    commit("late", {("brief", 0): 0})
+    (row,) = objects("groups", "describe", "late")
+    assert (row["lag"], row["lag_s"] // HOUR_S) == (2, 5), row
+
+
+def the_first_look_gives_the_age_of_a_tiered_record():
+    """The broker waits only briefly for a download, so a busy machine gets several chances."""
+    tiered = TieredBroker("tiered", ["offsets.topic.num.partitions=1", "penstock.log.durable=false"]).start()
+    coordinator = GroupClient(tiered.port)
+    coordinator.find_coordinator("far")
+
+    def first_look(topic):
+        tiered.create_tiered(topic)
+        tiered.fill(topic, 6, timestamp=int(time.time() - 3 * HOUR_S - 90) * 1000)
+        tiered.wait_for_offset(topic, EARLIEST_LOCAL, 4)
+        assert coordinator.commit(topic, {(topic, 0): 1}) == 0
+        return json.loads(tiered.cli("groups", "describe", topic, "-J"))["lag_s"] or 0
+
+    assert any(first_look("old-%d" % i) // HOUR_S == 3 for i in range(5))
+    tiered.stop()
+
+
 def a_pipe_gets_whole_rounds_until_its_reader_leaves():
     broker.cli("queues", "create", "mail")
-    watchers = [(watch(*line.split()), heading) for line, heading in (("groups list", "GROUP"), ("queues list", "QUEUE"), ("queues describe mail", "QUEUE"))]
+    headings = {"groups list": "GROUP", "queues list": "QUEUE", "queues describe mail": "QUEUE"}
+    watchers = [(watch(*line.split()), heading) for line, heading in headings.items()]
     for watcher, heading in watchers:
         text = ""
         while text.count(heading) < 2:
@@ -62,6 +96,15 @@ def a_pipe_gets_whole_rounds_until_its_reader_leaves():
         assert len(re.findall(r"(?m)^\d{4}-.*\n" + heading, text)) == 2 and "\033" not in text, text
         watcher.stdout.close()
     assert [watcher.wait(60) for watcher, _ in watchers] == [-signal.SIGPIPE] * 3
+
+
+def a_queue_that_needs_a_repair_can_be_watched():
+    tear_off(broker, "mail.dead")
+    watcher = watch("queues", "describe", "mail", "-J", stderr=subprocess.PIPE)
+    assert len({json.loads(watcher.stdout.readline())["time_ms"] for _ in range(2)}) == 2
+    watcher.terminate()
+    assert "mail" in watcher.communicate(timeout=60)[1]
+    assert watch("queues", "describe", "typo").wait(60) == 1
 
 
 def a_terminal_is_redrawn_until_ctrl_c():
@@ -99,5 +142,6 @@ broker = Broker("lag", ["offsets.topic.num.partitions=1", "transaction.state.log
 client, groups = broker.client(), GroupClient(broker.port)
 groups.find_coordinator("billing")
 run(the_command_agrees_with_the_api, an_unknown_age_is_not_zero, a_terminal_is_redrawn_until_ctrl_c, a_pipe_gets_whole_rounds_until_its_reader_leaves,
-    each_of_many_groups_gets_its_own_age, a_watch_outlasts_a_restart_but_not_a_typo)
+    a_partition_without_a_commit_makes_a_lower_bound, expired_records_count_in_the_time_lag_as_in_the_lag, a_queue_that_needs_a_repair_can_be_watched,
+    the_first_look_gives_the_age_of_a_tiered_record, each_of_many_groups_gets_its_own_age, a_watch_outlasts_a_restart_but_not_a_typo)
 broker.stop()

@@ -138,16 +138,22 @@ static enum kafka_error list_gaps(struct call *call, struct partition *partition
     return KAFKA_NONE;
 }
 
-static void list_unread(const struct call *call, struct partition *partition, int64_t from,
-                        struct list_offsets_response_partition_response *ret)
+#define UNREAD_WAIT_US 500000 /* for downloads */
+
+static enum kafka_error list_unread(const struct call *call, struct partition *partition, int64_t from,
+                                    struct list_offsets_response_partition_response *ret)
 {
+    int64_t spent_us = clock_monotonic_us(call->env->clock) - call->begun_us;
     struct next_record next;
 
-    if (clock_monotonic_us(call->env->clock) - call->begun_us >= GAP_SEARCH_US)
-        return;
+    if (spent_us >= GAP_SEARCH_US)
+        return KAFKA_NONE;
     next = record_find_next(partition, from, ret->offset, clock_wall_ms(call->env->clock));
+    if (next.is_busy && spent_us < UNREAD_WAIT_US)
+        return KAFKA_REQUEST_TIMED_OUT; /* it goes on as a struct pending_search */
     ret->unread_offset = next.offset;
     ret->unread_age_ms = next.age_ms;
+    return KAFKA_NONE;
 }
 
 static enum kafka_error keep_reset_jobs(const struct call *call, const struct partition *partition)
@@ -200,7 +206,7 @@ static void fill_partition_offset(struct call *call, const struct list_offsets_r
     if (ret->stable_offset >= 0 && request->wants_delivery)
         ret->held = scan_held_records(partition, 0).records;
     if (ret->error_code == KAFKA_NONE && request->wants_unread)
-        list_unread(call, partition, want->find_from, ret);
+        ret->error_code = list_unread(call, partition, want->find_from, ret);
     if (ret->error_code == KAFKA_NONE && request->wants_keys)
         ret->has_keys = partition_has_keys(partition);
     if (ret->error_code == KAFKA_NONE && call->version == 0)

@@ -6,6 +6,7 @@
 #include "broker/core/request/env.h"
 #include "broker/core/share/share_stats.h"
 #include "broker/services/admin/rest/group_call.h"
+#include "broker/services/admin/stats/group_lag.h"
 #include "broker/services/admin/stats/lag_series.h"
 #include "broker/services/admin/stats/series.h"
 #include "broker/services/http/api_read.h"
@@ -104,6 +105,19 @@ static bool list_groups(struct http_call *call, struct list_groups_response *ret
     return false;
 }
 
+/* A local replica stands in for a leader that reports no ages, such as Apache Kafka. */
+static void read_next_records(struct group_call *groups, struct group_state *states, size_t count,
+                              int64_t lag_max)
+{
+    const struct api_env *api = groups->sender.call->admin->api;
+    int64_t deadline_us;
+
+    groups_read_next(&groups->client, states, count, lag_max);
+    deadline_us = clock_monotonic_us(api->clock) + AGES_US_MAX;
+    for (size_t i = 0; i < count; i++)
+        group_lag_read_next(api, &states[i].lags, lag_max, deadline_us);
+}
+
 /* Then leaves in each group's lag only the partitions of `topic`, unless that is empty. `lag_max` is that of
  * groups_read_next. */
 static bool measure_groups_of_call(struct group_call *groups, struct group_state *states, size_t count,
@@ -120,7 +134,7 @@ static bool measure_groups_of_call(struct group_call *groups, struct group_state
                 lags->at[kept++] = lags->at[i];
         lags->count = kept;
     }
-    groups_read_next(&groups->client, states, count, lag_max);
+    read_next_records(groups, states, count, lag_max);
     return true;
 }
 
@@ -164,7 +178,7 @@ static bool put_page(struct group_call *groups, const struct list_groups_respons
         page[i] = *(const struct group_state *)list->page[i].item;
     if (!measures_all && !measure_groups_of_call(groups, page, list->page_count, topic, 0))
         return false;
-    groups_read_next(&groups->client, page, list->page_count, INT64_MAX);
+    read_next_records(groups, page, list->page_count, INT64_MAX);
     api_list_open(call, list);
     json_put_bool(to, "complete", !call->lacks_groups);
     json_open(to, "groups", '[');

@@ -1,4 +1,5 @@
-/* The lag of groups for the metrics and charts, which act for no user, and so read this broker's logs.
+/* The lag of groups from this broker's logs: for the metrics and charts, which act for no user, and for the
+ * ages that a leader does not report.
  *
  * The committed offset is read before the end offset of its partition. Thread: any that may block. */
 #ifndef PENSTOCK_BROKER_SERVICES_ADMIN_STATS_GROUP_LAG_H
