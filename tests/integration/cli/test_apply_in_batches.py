@@ -33,7 +33,8 @@ def the_report_tells_which_changes_of_a_request_were_made():
 
 def linked_topics_are_created_grown_and_deleted_in_a_safe_order():
     def topics(partitions):
-        links = {"a": {"penstock.deliver.to": "m"}, "b": {"penstock.copy.of": "m"}, "m": {}, "y": {"penstock.copy.of": "m"}, "z": {"penstock.deliver.to": "m"}}
+        links = {"a": {"penstock.deliver.to": "m"}, "b": {"penstock.copy.of": "m"}, "m": {},
+                 "y": {"penstock.copy.of": "m"}, "z": {"penstock.deliver.to": "m"}}
         return [{"name": name + suffix, "partitions": partitions, "config": {key: other + suffix for key, other in config.items()}}
                 for name, config in links.items() for suffix in "12"]
 
