@@ -70,7 +70,8 @@ $(filter $(BUILD)/tests/unit/protocol/link/%,$(UNIT_BIN)): private TEST_ARCHIVES
 SIM_BIN := $(filter-out $(BUILD)/tests/sim/node/% $(BUILD)/tests/sim/broker/%,$(filter $(BUILD)/tests/sim/%,$(UNIT_BIN)))
 SIM_OBJ := $(call objects,$(filter-out $(UNIT_SRC),$(wildcard tests/sim/*.c)))
 # The model of the bucket needs the real metadata, which another simulation replaces.
-$(SIM_BIN): $(filter-out %/bucket_world.o,$(SIM_OBJ))
+$(filter-out %/test_crash_start,$(SIM_BIN)): $(filter-out %/bucket_world.o,$(SIM_OBJ))
+$(BUILD)/tests/sim/test_crash_start: $(BUILD)/tests/sim/crash_disk.o
 $(BUILD)/tests/sim/test_bucket_model: $(BUILD)/tests/sim/bucket_world.o
 
 # The simulated node replaces the metadata and the peers, and decides when each thread runs.

@@ -468,11 +468,20 @@ CREATION_BUGS = {
     "the first record's segment is not synced": (FLUSHER, "sync->results[step] = sync_segments(log, sync->end, false);", "{}"),
     "the first record's folder is not synced": (FLUSHER, "sync->results[step] = sync_log_folder(log);", "{}"),
 }
+START_BUGS = {
+    "the batch is not finished": ("broker/core/log/manager/log_loading.c",
+                                  "if (home->syncs_singly || sync_batch_finish(", "if (false && sync_batch_finish("),
+    "a failed sync is ignored": ("broker/core/log/manager/log_loading.c", 'log_dir_fail(home->dir, "syncing the recovered partitions failed");', "{}"),
+    "the epochs are renamed before their sync": ("broker/core/log/files/sync_batch.c", "batch->later.rename = note_file_change;", ""),
+    "the epochs are not saved": (FLUSHER, "status = raise_recovery_point(log, log->end_offset);",
+                                 "status = PST_OK, log->recovery_point = log->end_offset;"),
+}
 UNSYNCED_SIGNS = RECOVERY, "return log_flush_messages(&scan->log->config) == 1 &&", "return false &&"
 BUGS = {
     **{"rule: overlap: " + name: bug for name, bug in OVERLAP_BUGS.items()},
     **{"sim: overlap: " + name: Bug("tests/sim/test_replication.c", "tests/sim/model_broker.c", *change) for name, change in MODEL_OVERLAP_BUGS.items()},
     **{"sim: creation: " + name: Bug("tests/sim/test_crash_creation.c", *change) for name, change in CREATION_BUGS.items()},
+    **{"sim: start: " + name: Bug("tests/sim/test_crash_start.c", *change) for name, change in START_BUGS.items()},
     **{"sim: journal: " + name: Bug(JOURNAL_CASES, *change) for name, change in JOURNAL_BUGS.items()},
     **{"sim: histories: journal: " + name: Bug(HISTORIES, *JOURNAL_BUGS[name]) for name in JOURNAL_HISTORY_BUGS},
     "sim: histories: journal: recovery reports a torn page as a loss": Bug(HISTORIES, *UNSYNCED_SIGNS),

@@ -8,6 +8,7 @@
 #include "broker/core/log/flusher.h"
 
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/files/sync_batch.h"
 #include "broker/core/log/files/text_file.h"
 #include "broker/core/log/log_internal.h"
 #include "broker/core/log/lost_end.h"
@@ -568,9 +569,20 @@ enum pst_status log_flush(struct log *log)
     return sync_to_end(log, false, &end);
 }
 
-enum pst_status log_flush_recovered(struct log *log)
+enum pst_status log_flush_recovered(struct log *log, struct sync_batch *batch)
 {
-    if (log_flush_messages(&log->config) == INT64_MAX || log->recovery_point >= log->end_offset)
+    const struct file_ops *files = log->env.files;
+    enum pst_status status;
+
+    if (log_flush_messages(&log->config) == INT64_MAX || log->recovery_point >= log->end_offset ||
+        log_is_short(log)) /* log_settle_end syncs a short log */
         return PST_OK;
-    return log_is_short(log) ? PST_OK : log_flush(log); /* log_settle_end syncs a short log */
+    if (batch == NULL || log->had_damage || log_is_offline(log))
+        return log_flush(log);
+    atomic_store(&log->unflushed_since_ms, 0);
+    log->env.files = sync_batch_enter(batch);
+    status = raise_recovery_point(log, log->end_offset);
+    sync_batch_leave();
+    log->env.files = files;
+    return status;
 }

@@ -227,7 +227,7 @@ enum pst_status log_open(const struct log_env *env, struct log_dir *dir, const s
     if (status == PST_OK)
         status = log_recover(log, opening, ret_text);
     if (status == PST_OK)
-        status = log_flush_recovered(log);
+        status = log_flush_recovered(log, opening->sync_batch);
     if (status != PST_OK) {
         log_free(log);
         return status;

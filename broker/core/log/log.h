@@ -27,7 +27,8 @@
 
 struct log;
 struct log_dir; /* broker/core/log/files/log_dir.h: one entry of log.dirs */
-struct trash;   /* broker/core/log/files/trash.h: files waiting to be unlinked */
+struct sync_batch;
+struct trash; /* broker/core/log/files/trash.h: files waiting to be unlinked */
 
 /* The services that a log uses. They must outlive the log. */
 struct log_env {
@@ -157,6 +158,8 @@ struct log_opening {
     bool is_copy;                    /* its files may have been copied while their broker ran */
     bool has_damaged_journal;        /* its replay may have left out acknowledged records */
     _Atomic int64_t *verified_bytes; /* recovery adds the bytes it has verified; may be NULL */
+    /* May be NULL. Otherwise the caller must finish it before anything else sees or changes the log. */
+    struct sync_batch *sync_batch;
 };
 
 /* Opens the log for appending. After an unclean shutdown it recovers the log and durably truncates a torn

@@ -307,8 +307,9 @@ void log_forget_empty_epochs(struct log *log);
  * large timed sync it does nothing, and log_refresh_manifest calls it again. The caller holds no lock.
  * Blocks. */
 void log_flush_sealed(struct log *log, int64_t end);
-/* Syncs what may have been waiting for a sync when the process ended. Call it before the log is shared. */
-MUST_CHECK enum pst_status log_flush_recovered(struct log *log);
+/* Syncs what may have been waiting for a sync when the process ended. Call it before the log is shared.
+ * `batch` is as in struct log_opening; a damaged log does not use it. */
+MUST_CHECK enum pst_status log_flush_recovered(struct log *log, struct sync_batch *batch);
 /* Bracket a job that uses the log. log_close and log_delete wait for such jobs. */
 void log_job_started(struct log *log);
 void log_job_ended(struct log *log);

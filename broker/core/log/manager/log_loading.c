@@ -11,6 +11,7 @@
 #include "broker/core/log/files/partition_dirs.h"
 #include "broker/core/log/files/partition_metadata.h"
 #include "broker/core/log/files/set_aside.h"
+#include "broker/core/log/files/sync_batch.h"
 #include "broker/core/log/files/trash.h"
 #include "broker/core/log/log_manifest.h"
 #include "broker/core/log/lost_end.h"
@@ -95,7 +96,8 @@ static struct log_opening describe_opening(struct load_job *job, char path[PATH_
                                 .has_exact_end = job->manager->has_exact_ends,
                                 .has_damaged_journal = home->has_damaged_journal,
                                 .is_copy = job->manager->is_copy,
-                                .has_all_writes = job->manager->has_all_writes};
+                                .has_all_writes = job->manager->has_all_writes,
+                                .sync_batch = home->load_batch};
 }
 
 /* A partition with one replica has no leader to copy from, but its loss is classified like any replica's. */
@@ -393,8 +395,40 @@ static void open_step(struct load *load, struct load_job *job)
     if (job->name != NULL && !manager->env.replicated)
         log_skip_lost_start(job->log, INT64_MAX);
     log_close_files_if_crowded(job->log);
-    if (job->name != NULL) /* a new log waits until its folder is durable */
+    if (job->name != NULL && opening.sync_batch == NULL) /* the others are not durable yet */
         remember_opened_log(job);
+}
+
+/* After a crash, each durable log has to sync what it has recovered. A full disk might refuse the batch's
+ * renames. The sync here shows whether syncfs works, and clears its earlier errors. */
+static void begin_load_batch(const struct load *load, unsigned dir)
+{
+    struct manager_dir *home = &load->manager->dirs[dir];
+    unsigned count = 0;
+
+    for (const struct load_job *job = load->jobs; job != NULL; job = job->next)
+        count += job->dir == dir && log_flush_messages(&job->known.config) != INT64_MAX;
+    if (count > SINGLE_SYNCS_MAX && !home->clean && !log_dir_needs_cleanup(home->dir) &&
+        log_manager_sync_dir(load->manager, home))
+        home->load_batch = sync_batch_new(load->manager->env.files);
+}
+
+/* Only now may a checkpoint or a reader see the logs. syncfs reports an error once, perhaps to
+ * log_manager_bound_files. */
+static void finish_load_batch(const struct load *load, unsigned dir)
+{
+    struct manager_dir *home = &load->manager->dirs[dir];
+
+    if (home->load_batch == NULL)
+        return;
+    if (home->syncs_singly || sync_batch_finish(home->load_batch, load->manager->settings.sync_all,
+                                                log_dir_descriptor(home->dir)) != PST_OK)
+        log_dir_fail(home->dir, "syncing the recovered partitions failed");
+    sync_batch_free(home->load_batch);
+    home->load_batch = NULL;
+    for (struct load_job *job = load->jobs; job != NULL; job = job->next)
+        if (job->dir == dir)
+            remember_opened_log(job);
 }
 
 /* The folders of all directories. Sorted by name, they show the resolver a topic's partitions together. */
@@ -553,7 +587,11 @@ enum pst_status log_manager_load(struct log_manager *manager, const struct log_r
 
     if (!log_manager_was_closed(manager))
         run_all(&load, measure_step, LOADERS_MAX, NULL);
+    for (unsigned i = 0; i < manager->dir_count; i++)
+        begin_load_batch(&load, i);
     run_all(&load, open_step, LOADERS_MAX, resolver);
+    for (unsigned i = 0; i < manager->dir_count; i++)
+        finish_load_batch(&load, i);
     open_from_reserve(&load);
     if (status == PST_OK)
         status = lower_checkpoints(&load);

@@ -152,7 +152,8 @@ struct manager_dir {
     struct interrupted_move *moves;
     _Atomic bool is_silent;     /* see log_manager_set_silent */
     _Atomic bool has_abandoned; /* an abandoned creation of logs still runs; written under the mutex */
-    bool syncs_singly;          /* syncfs cannot be trusted here; files_bound's mutex, except at shutdown */
+    bool syncs_singly;          /* syncfs cannot be trusted here; files_bound's mutex while logs are in use */
+    struct sync_batch *load_batch; /* only while log_manager_load opens logs that share their syncs */
 };
 
 static inline bool manager_dir_hangs(const struct manager_dir *dir)
