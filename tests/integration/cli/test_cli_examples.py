@@ -51,7 +51,7 @@ def examples(text):
 
 
 def try_reader(line):
-    """A consumer without -e prints new records until it is signalled."""
+    """A consumer without -e prints until it is signalled, and so does --watch."""
     printed = Path(PLACE, "printed")  # a file stands in for the terminal, because a group does not commit into a pipe
     printed.write_bytes(b"")
     process = shell("exec >> printed; exec " + line)
@@ -62,7 +62,8 @@ def try_reader(line):
             return printed.stat().st_size > 0
         assert wait_for(prints, line, SECONDS)
         process.send_signal(signal.SIGINT)
-        assert process.wait(SECONDS) == ("=avro" in line or "--proto" in line), line  # these records are text, which the decoders report
+        decodes = "=avro" in line or "--proto" in line  # these records are text, which the decoders report
+        assert process.wait(SECONDS) == (-signal.SIGINT if "--watch" in line else decodes), line
     finally:
         process.kill()
         process.wait()
@@ -108,7 +109,7 @@ def everything_with_a_broker():
                 continue  # the broker must not run
             if "dump --export" in line:
                 continue  # test_set_aside has such a folder
-            if re.search(r"penstock consume (?!.* -e\b)", line):
+            if re.search(r"penstock consume (?!.* -e\b)| --watch\b", line):
                 try_reader(line)
             else:
                 output(line)
