@@ -203,7 +203,8 @@ static const char *terminated_text(const struct apply_command *command, struct s
 }
 
 /* A topic's settings act together, so the warning needs all that follow `first`.  Returns their number. */
-static size_t warn_of_planned_settings(const struct apply_command *command, const struct apply_change *first)
+static size_t warn_of_planned_settings(const struct apply_command *command, const struct apply_change *first,
+                                       struct shared_disks *disks)
 {
     const struct apply_change *end = command->plan.changes + command->plan.count;
     struct pst_config_change changes[64];
@@ -221,7 +222,7 @@ static size_t warn_of_planned_settings(const struct apply_command *command, cons
             deletes ? NULL : terminated_text(command, at->item->value)};
     }
     if (apply_items_find_topic(&command->found, first->item->topic) != NULL)
-        cli_change_settings(&command->cli, &topic, SETTINGS_WARN, topic.name);
+        cli_warn_of_settings(&command->cli, &topic, disks);
     return topic.change_count;
 }
 
@@ -242,13 +243,15 @@ static void warn_of_planned_deletion(const struct apply_command *command, const 
 
 static void warn_of_planned_losses(const struct apply_command *command)
 {
+    struct shared_disks disks = {.arena = command->target.arena};
+
     for (size_t i = 0; i < command->plan.count; i++) {
         const struct apply_change *change = &command->plan.changes[i];
         const struct apply_item *item = change->item;
         struct queue_rules rules = {0};
 
         if (item->kind == APPLY_SETTING)
-            i += warn_of_planned_settings(command, change) - 1;
+            i += warn_of_planned_settings(command, change, &disks) - 1;
         else if (item->kind == APPLY_RULE &&
                  queue_rule_set(&rules, queue_rule_find(item->key), item->value) == NULL)
             warn_of_deleting_rules(&command->cli, item->topic, &rules);

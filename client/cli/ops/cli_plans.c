@@ -97,12 +97,13 @@ static bool take_settings_step(const struct cli *cli, struct settings_plan *plan
     return false;
 }
 
-bool cli_change_settings(const struct cli *cli, const struct pst_resource_changes *resource,
-                         enum settings_step step, const char *subject)
+static bool run_settings_plan(const struct cli *cli, const struct pst_resource_changes *resource,
+                              enum settings_step step, const char *subject, struct shared_disks *disks)
 {
     struct settings_plan plan = {.resource_type = (int8_t)resource->type,
                                  .name = str_of(resource->name),
-                                 .change_count = (int32_t)resource->change_count};
+                                 .change_count = (int32_t)resource->change_count,
+                                 .disks = disks};
     struct cli_planner planner;
     struct cli_sender patient = cli_sender_of(cli, CLI_TIMEOUT_MS);
     bool is_done;
@@ -125,6 +126,18 @@ bool cli_change_settings(const struct cli *cli, const struct pst_resource_change
         cli_planner_report(&planner, plan.error, plan.refusal, subject);
     arena_free(plan.client.arena);
     return is_done;
+}
+
+bool cli_change_settings(const struct cli *cli, const struct pst_resource_changes *resource,
+                         enum settings_step step, const char *subject)
+{
+    return run_settings_plan(cli, resource, step, subject, NULL);
+}
+
+void cli_warn_of_settings(const struct cli *cli, const struct pst_resource_changes *topic,
+                          struct shared_disks *disks)
+{
+    run_settings_plan(cli, topic, SETTINGS_WARN, topic->name, disks);
 }
 
 void cli_warn_of_promotion(const struct cli *cli, const struct str *copies, size_t count)

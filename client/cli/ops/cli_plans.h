@@ -33,6 +33,9 @@ enum settings_step {
  * Returns false if the change is refused. */
 bool cli_change_settings(const struct cli *cli, const struct pst_resource_changes *resource,
                          enum settings_step step, const char *subject);
+/* Takes SETTINGS_WARN for one of many topics. */
+void cli_warn_of_settings(const struct cli *cli, const struct pst_resource_changes *topic,
+                          struct shared_disks *disks);
 /* Warns of what the disk limit may delete once these copies of a mirror are promoted. */
 void cli_warn_of_promotion(const struct cli *cli, const struct str *copies, size_t count);
 

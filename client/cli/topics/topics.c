@@ -283,8 +283,9 @@ static int partitions(void *arg)
     if (!cli_connect(cli))
         return CLI_FAILED;
     more.partitions = (int32_t)count;
-    refusal = topics->force ? KAFKA_NONE
-                            : topic_growth_check(&sender.base, str_of(more.topic), more.partitions, problem);
+    refusal = topics->force
+                  ? KAFKA_NONE
+                  : topic_growth_check(&sender.base, NULL, str_of(more.topic), more.partitions, problem);
     if (refusal != KAFKA_NONE) {
         cli_report_code(cli, refusal, problem, "%s", more.topic);
         return CLI_FAILED;

@@ -5,6 +5,7 @@
 
 #include "protocol/error_codes.h"
 #include "protocol/ops/apply/plan.h"
+#include "protocol/ops/growth/growth.h"
 #include "protocol/ops/sender.h"
 
 #define APPLY_TOPIC_RESOURCE 2 /* Kafka's resource type in requests about settings */
@@ -15,12 +16,13 @@ struct apply_target {
     struct request_sender *sender;
     /* Reports a change that was made, if `error` is 0, or has failed for the reason in `problem`. */
     void (*report)(struct apply_target *target, const struct apply_change *change, enum kafka_error error);
-    int32_t timeout_ms;      /* that a request gives the controller */
-    struct arena *arena;     /* the caller's; cleared between requests */
-    struct buf problem;      /* the caller's */
-    bool validate_only;      /* set during apply_target_validate */
-    unsigned optional_kinds; /* reading leaves out what the user may not describe of these */
-    unsigned omitted_kinds;  /* and notes that here */
+    int32_t timeout_ms;          /* that a request gives the controller */
+    struct arena *arena;         /* the caller's; cleared between requests */
+    struct buf problem;          /* the caller's */
+    bool validate_only;          /* set during apply_target_validate */
+    unsigned optional_kinds;     /* reading leaves out what the user may not describe of these */
+    unsigned omitted_kinds;      /* and notes that here */
+    struct growth_groups groups; /* private; lasts for a validation, or for the checks before one request */
 };
 
 /* Fills and sorts an empty list with what the cluster has of `kinds`.  If `wanted` is not NULL, only its

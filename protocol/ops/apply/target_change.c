@@ -129,15 +129,17 @@ static bool send_topic_growth(struct apply_target *target, struct apply_step *st
     for (size_t i = 0; i < count; i++) {
         const struct apply_item *item = steps[i].changes->item;
 
-        error = error == KAFKA_NONE
-                    ? topic_growth_check(target->sender, item->topic, item->partitions, problem)
-                    : NOT_TRIED;
+        error = error == KAFKA_NONE ? topic_growth_check(target->sender, &target->groups, item->topic,
+                                                         item->partitions, problem)
+                                    : NOT_TRIED;
         if (error != KAFKA_NONE)
             set_step_result(&steps[i], error, str_of(arena_printf(target->arena, "%s", problem)));
         else
             request.topics[request.topics_count++] = (struct create_partitions_request_topic){
                 .name = item->topic, .count = item->partitions, .assignments_count = -1};
     }
+    if (!target->validate_only)
+        growth_groups_free(&target->groups);
     if (request.topics_count == 0)
         return true;
     if (!send_change_request(target, API_CREATE_PARTITIONS, 2, &request, &response))
@@ -541,6 +543,7 @@ void apply_target_validate(struct apply_target *target, const struct apply_plan 
         if (error != KAFKA_NONE)
             target->report(target, changes, error);
     }
+    growth_groups_free(&target->groups);
     target->validate_only = false;
 }
 

@@ -1,6 +1,7 @@
 /* A function that returns a bool returns false if it has found keyed state, or has failed. */
 #include "protocol/ops/growth/growth.h"
 
+#include "common/array.h"
 #include "common/list.h"
 #include "common/os/clock.h"
 #include "protocol/api.h"
@@ -17,6 +18,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #define ARENA_BYTES     (64u << 20)
 #define PATIENCE_US     5000000 /* for new leaders and loading coordinators, and for the search for an id */
@@ -33,6 +35,7 @@ typedef struct describe_configs_response_result described_resource;
 struct growth_check {
     struct request_sender *sender;
     struct arena *arena;
+    struct growth_groups *groups;
     enum kafka_error error; /* KAFKA_NONE with a finding that is certain */
     char finding[GROWTH_PROBLEM_BYTES / 2];
 };
@@ -267,17 +270,23 @@ static bool check_waiting_ids(struct growth_check *check, const struct growth_to
 
 /* ---- the order in share groups ---- */
 
+struct unfinished_partition {
+    struct str topic;
+    int32_t index;
+    const described_resource *group;
+};
+
 /* The lag is unknown in a partition that the group has not begun. */
-static bool check_ordered_group(struct growth_check *check, struct growth_topic *topic, int32_t coordinator,
-                                const described_resource *group)
+static bool read_ordered_group(struct growth_check *check, int32_t coordinator,
+                               const described_resource *group)
 {
+    struct growth_groups *groups = check->groups;
     struct describe_share_group_offsets_request_group wanted = {.group_id = group->resource_name,
                                                                 .topics_count = -1};
     struct describe_share_group_offsets_request request = {.groups = &wanted, .groups_count = 1};
     struct describe_share_group_offsets_response response;
     enum kafka_error error =
         send_for_growth(check, coordinator, API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1, &request, &response);
-    bool is_behind = false;
 
     if (error == KAFKA_NONE)
         error = response.groups_count == 1 ? response.groups->error_code : KAFKA_UNKNOWN_SERVER_ERROR;
@@ -288,25 +297,21 @@ static bool check_ordered_group(struct growth_check *check, struct growth_topic 
     for (int32_t i = 0; i < response.groups->topics_count; i++) {
         const struct describe_share_group_offsets_response_topic *read = &response.groups->topics[i];
 
-        for (int32_t k = 0; k < read->partitions_count && str_equal(read->topic_name, topic->name); k++) {
-            int32_t index = read->partitions[k].partition_index;
-
-            if (read->partitions[k].lag == 0 || (uint32_t)index >= (uint32_t)topic->count)
+        for (int32_t k = 0; k < read->partitions_count; k++) {
+            if (read->partitions[k].lag == 0)
                 continue;
-            if (!read_growth_logs(check, topic))
-                return false;
-            is_behind |= topic->ranges[index].end != topic->ranges[index].start;
+            if (!ARRAY_RESERVE(groups->at, groups->capacity, groups->count + 1))
+                return growth_succeeded(check, KAFKA_UNKNOWN_SERVER_ERROR, "the offsets of the share group",
+                                        wanted.group_id);
+            groups->at[groups->count++] =
+                (struct unfinished_partition){read->topic_name, read->partitions[k].partition_index, group};
         }
     }
-    return !is_behind ||
-           (growth_succeeded(check, group->error_code, "the settings of the share group", wanted.group_id) &&
-            note_keyed_state(check,
-                             "new records could overtake older ones with their key in the share group %.*s; "
-                             "let it finish its records",
-                             STR_FORMAT(wanted.group_id)));
+    return true;
 }
 
-static bool check_groups_of_broker(struct growth_check *check, struct growth_topic *topic, int32_t broker)
+static bool read_groups_of_broker(struct growth_check *check, const struct growth_topic *topic,
+                                  int32_t broker)
 {
     struct str key = STR_LITERAL(ORDER_SETTING);
     struct list_groups_response listed;
@@ -337,8 +342,71 @@ static bool check_groups_of_broker(struct growth_check *check, struct growth_top
 
         if ((group->error_code != KAFKA_NONE ||
              str_equal_text(described_setting(group, ORDER_SETTING), "key")) &&
-            !check_ordered_group(check, topic, broker, group))
+            !read_ordered_group(check, broker, group))
             return false;
+    }
+    return true;
+}
+
+static int compare_unfinished(const void *a, const void *b)
+{
+    const struct unfinished_partition *left = a, *right = b;
+
+    return str_compare(left->topic, right->topic);
+}
+
+void growth_groups_free(struct growth_groups *groups)
+{
+    arena_free(groups->arena);
+    free(groups->at);
+    *groups = (struct growth_groups){0};
+}
+
+static bool read_growth_groups(struct growth_check *check, const struct growth_topic *topic)
+{
+    struct growth_groups *groups = check->groups;
+    struct arena *own = check->arena;
+
+    growth_groups_free(groups);
+    groups->arena = arena_new(ARENA_BYTES);
+    if (groups->arena == NULL)
+        return growth_succeeded(check, KAFKA_UNKNOWN_SERVER_ERROR, "the groups of", topic->name);
+    check->arena = groups->arena;
+    groups->is_read = true;
+    for (int32_t i = 0; i < topic->cluster.brokers_count && groups->is_read; i++)
+        groups->is_read = read_groups_of_broker(check, topic, topic->cluster.brokers[i].node_id);
+    check->arena = own;
+    if (groups->count > 0)
+        qsort(groups->at, groups->count, sizeof *groups->at, compare_unfinished);
+    return groups->is_read;
+}
+
+static bool check_ordered_groups(struct growth_check *check, struct growth_topic *topic)
+{
+    const struct growth_groups *groups = check->groups;
+    const struct unfinished_partition wanted = {.topic = topic->name}, *it;
+
+    if (!groups->is_read && !read_growth_groups(check, topic))
+        return false;
+    it = groups->count == 0 ? NULL
+                            : bsearch(&wanted, groups->at, groups->count, sizeof wanted, compare_unfinished);
+    if (it == NULL)
+        return true;
+    while (it > groups->at && str_equal(it[-1].topic, topic->name))
+        it--;
+    for (; it < groups->at + groups->count && str_equal(it->topic, topic->name); it++) {
+        if ((uint32_t)it->index >= (uint32_t)topic->count)
+            continue;
+        if (!read_growth_logs(check, topic))
+            return false;
+        if (topic->ranges[it->index].end != topic->ranges[it->index].start)
+            return growth_succeeded(check, it->group->error_code, "the settings of the share group",
+                                    it->group->resource_name) &&
+                   note_keyed_state(
+                       check,
+                       "new records could overtake older ones with their key in the share group %.*s; "
+                       "let it finish its records",
+                       STR_FORMAT(it->group->resource_name));
     }
     return true;
 }
@@ -354,15 +422,9 @@ static bool check_keyed_state(struct growth_check *check, struct str name, int32
         return false;
     if (topic.count == 0 || count <= topic.count) /* the broker refuses the request */
         return true;
-    if (!read_growth_topic(check, &topic) || !check_compaction(check, &topic) ||
-        !check_linked_topics(check, &topic) || !check_idempotency_keys(check, &topic) ||
-        !check_waiting_ids(check, &topic))
-        return false;
-    for (int32_t i = 0; i < topic.cluster.brokers_count; i++) {
-        if (!check_groups_of_broker(check, &topic, topic.cluster.brokers[i].node_id))
-            return false;
-    }
-    return true;
+    return read_growth_topic(check, &topic) && check_compaction(check, &topic) &&
+           check_linked_topics(check, &topic) && check_idempotency_keys(check, &topic) &&
+           check_waiting_ids(check, &topic) && check_ordered_groups(check, &topic);
 }
 
 /* The advice to use --force would be wrong if the broker refuses the partitions anyway. */
@@ -390,10 +452,11 @@ static enum kafka_error word_growth_refusal(struct growth_check *check, struct s
     return KAFKA_POLICY_VIOLATION;
 }
 
-enum kafka_error topic_growth_check(struct request_sender *sender, struct str topic, int32_t count,
-                                    char problem[GROWTH_PROBLEM_BYTES])
+enum kafka_error topic_growth_check(struct request_sender *sender, struct growth_groups *groups,
+                                    struct str topic, int32_t count, char problem[GROWTH_PROBLEM_BYTES])
 {
-    struct growth_check check = {sender, arena_new(ARENA_BYTES)};
+    struct growth_groups own = {0};
+    struct growth_check check = {sender, arena_new(ARENA_BYTES), groups != NULL ? groups : &own};
     int64_t began_us = clock_monotonic_us(&real_clock);
     enum kafka_error error = KAFKA_NONE;
 
@@ -405,7 +468,10 @@ enum kafka_error topic_growth_check(struct request_sender *sender, struct str to
         if (!kafka_error_is_retriable(check.error) ||
             clock_monotonic_us(&real_clock) - began_us >= PATIENCE_US || !sender->wait(sender, PAUSE_US))
             error = word_growth_refusal(&check, topic, count, problem);
+        else
+            check.groups->is_read = false;
     }
+    growth_groups_free(&own);
     arena_free(check.arena);
     return error;
 }

@@ -489,7 +489,7 @@ static bool check_queue_growth(struct queue_attempt *attempt)
     enum kafka_error error =
         jobs->settings == NULL || partitions <= jobs->partitions
             ? KAFKA_NONE
-            : topic_growth_check(attempt->client->sender, jobs->name, partitions, problem);
+            : topic_growth_check(attempt->client->sender, NULL, jobs->name, partitions, problem);
 
     return error == KAFKA_NONE || queue_succeeded(attempt->client, jobs, error, str_of(problem));
 }

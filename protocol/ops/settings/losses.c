@@ -76,6 +76,29 @@ static void note_replica_sizes(struct survey *survey, const struct describe_log_
     }
 }
 
+static int compare_dir_topics(const void *a, const void *b)
+{
+    const struct describe_log_dirs_response_topic *left = a, *right = b;
+
+    return str_compare(left->name, right->name);
+}
+
+/* The directory's topics are sorted. */
+static void note_dir_sizes(struct survey *survey, const struct describe_log_dirs_response_result *dir)
+{
+    if (survey->level != FROM_TOPIC) {
+        for (int32_t i = 0; i < dir->topics_count; i++)
+            note_replica_sizes(survey, &dir->topics[i]);
+    } else if (dir->topics_count > 0) {
+        const struct describe_log_dirs_response_topic wanted = {.name = survey->plan->name};
+        const struct describe_log_dirs_response_topic *found =
+            bsearch(&wanted, dir->topics, (size_t)dir->topics_count, sizeof wanted, compare_dir_topics);
+
+        if (found != NULL)
+            note_replica_sizes(survey, found);
+    }
+}
+
 /* Appends a line for each topic that loses records at once, or with `is_later` once the limit can be met. */
 static void list_limit_deletions(struct survey *survey, const struct describe_log_dirs_response_result *dir,
                                  bool is_later, struct buf *to)
@@ -140,6 +163,48 @@ static bool changes_disk_limit(const struct survey *survey)
     return survey->level != FROM_TOPIC && survey_change_of(survey->plan, STR_LITERAL(DISK_LIMIT_KEY)) != NULL;
 }
 
+/* Returns NULL if the broker does not tell. */
+static const struct describe_log_dirs_response *
+describe_broker_dirs(struct request_sender *sender, struct arena *arena, int32_t broker,
+                     struct describe_log_dirs_request *request)
+{
+    struct describe_log_dirs_response *response = arena_alloc_zero(arena, sizeof *response);
+
+    if (response == NULL ||
+        sender->send(sender, &(struct outgoing_request){broker, API_DESCRIBE_LOG_DIRS, 4, request, response,
+                                                        arena, 1}) != KAFKA_NONE)
+        return NULL;
+    for (int32_t i = 0; i < response->results_count; i++)
+        if (response->results[i].topics_count > 1)
+            qsort(response->results[i].topics, (size_t)response->results[i].topics_count,
+                  sizeof *response->results[i].topics, compare_dir_topics);
+    return response->results_count > 0 ? response : NULL;
+}
+
+struct broker_disks {
+    int32_t id;
+    const struct describe_log_dirs_response *dirs;
+    struct broker_disks *next;
+};
+
+static const struct describe_log_dirs_response *describe_shared_dirs(const struct settings_plan *plan,
+                                                                     int32_t broker)
+{
+    struct shared_disks *disks = plan->disks;
+    struct broker_disks *it = disks->first;
+
+    while (it != NULL && it->id != broker)
+        it = it->next;
+    if (it == NULL && (it = arena_alloc(disks->arena, sizeof *it)) != NULL) {
+        struct describe_log_dirs_request request = {.topics_count = -1};
+
+        *it = (struct broker_disks){
+            broker, describe_broker_dirs(plan->client.sender, disks->arena, broker, &request), disks->first};
+        disks->first = it;
+    }
+    return it == NULL ? NULL : it->dirs;
+}
+
 static void describe_surveyed_dirs(struct survey *survey, struct surveyed_broker *broker, struct str limit)
 {
     const struct records_client *client = &survey->plan->client;
@@ -150,19 +215,16 @@ static void describe_surveyed_dirs(struct survey *survey, struct surveyed_broker
         .partitions_count = count};
     struct describe_log_dirs_request request = {
         .topics = &topic, .topics_count = survey->level == FROM_TOPIC ? 1 : -1, .planned_limit = limit};
-    struct describe_log_dirs_response *response = arena_alloc_zero(client->arena, sizeof *response);
 
     for (int32_t i = 0; topic.partitions != NULL && i < count; i++)
         topic.partitions[i] = i;
-    if (topic.partitions != NULL && response != NULL &&
-        client->sender->send(client->sender,
-                             &(struct outgoing_request){broker->id, API_DESCRIBE_LOG_DIRS, 4, &request,
-                                                        response, client->arena, 1}) == KAFKA_NONE &&
-        response->results_count > 0)
-        broker->dirs = response;
+    if (survey->plan->disks != NULL)
+        broker->dirs = describe_shared_dirs(survey->plan, broker->id);
+    else if (topic.partitions != NULL)
+        broker->dirs = describe_broker_dirs(client->sender, client->arena, broker->id, &request);
 }
 
-/* A broker visits all its partitions to describe its disks, and apply makes a plan for each of its topics. */
+/* A broker visits all its partitions to describe its disks. */
 static bool needs_surveyed_dirs(const struct survey *survey, const struct surveyed_broker *broker)
 {
     struct keeping after;
@@ -191,8 +253,7 @@ void survey_disks(struct survey *survey, struct surveyed_broker *broker)
     for (int32_t i = 0; broker->dirs != NULL && i < broker->dirs->results_count; i++) {
         const struct describe_log_dirs_response_result *dir = &broker->dirs->results[i];
 
-        for (int32_t k = 0; k < dir->topics_count; k++)
-            note_replica_sizes(survey, &dir->topics[k]);
+        note_dir_sizes(survey, dir);
         is_known &= dir->planned_limit_bytes > 0;
         if (dir->planned_limit_bytes > 0)
             warn_of_dir_limit(survey, broker, dir);

@@ -49,6 +49,13 @@ struct plan_warning {
     struct plan_warning *next;
 };
 
+/* Lets the plans for many topics share one description of each broker's disks, for which the broker visits
+ * all its partitions. Set `arena`, which must outlast those plans, and leave the rest zero. */
+struct shared_disks {
+    struct arena *arena;
+    struct broker_disks *first;
+};
+
 /* Set the first part, and leave the rest zero. All data is in the client's arena. */
 struct settings_plan {
     struct records_client client;
@@ -57,6 +64,7 @@ struct settings_plan {
     struct str name; /* empty for all brokers */
     setting_change *changes;
     int32_t change_count;
+    struct shared_disks *disks; /* only for a topic; may be NULL */
 
     enum kafka_error error;
     struct str refusal; /* the broker's reason for the error; null if it gave none, or did not respond */

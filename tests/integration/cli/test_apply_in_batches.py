@@ -3,6 +3,7 @@ import json
 import os
 import subprocess
 
+from tests.harness.batches import batch
 from tests.harness.metrics import scrape
 from tests.harness.penstock import BUILD, Broker, run
 
@@ -46,15 +47,38 @@ def linked_topics_are_created_grown_and_deleted_in_a_safe_order():
 
 
 def only_a_limit_on_the_size_makes_the_broker_describe_its_disks():
-    """It visits all partitions for that, so one such request for each topic takes quadratic time."""
+    """It visits all partitions for that, so one such request for each topic would take quadratic time."""
     def descriptions_after(config):
         assert apply(broker, [{"name": name, "partitions": 1, "config": config} for name in NAMES[:3]], "--execute").returncode == 0
         return scrape(broker).get('penstock_request_seconds_count{api="DescribeLogDirs"}', 0)
 
     broker = Broker("retention", http=True).start()
-    assert descriptions_after({}) == descriptions_after({"retention.ms": "1d"}) < descriptions_after({"retention.bytes": "1000000000"})
+    assert descriptions_after({}) == descriptions_after({"retention.ms": "1d"}) == descriptions_after({"retention.bytes": "1000000000"}) - 1
+    broker.stop()
+
+
+def topics_that_share_a_description_of_the_disks_get_their_own_warnings():
+    broker = Broker("sizes").start()
+    assert apply(broker, [{"name": name, "partitions": 1} for name in NAMES[:3]], "--execute").returncode == 0
+    for name, size in zip(NAMES, (10, 10, 100000), strict=False):
+        assert broker.client().produce(name, batch([b"x" * size] * 4))[0] == 0
+    done = apply(broker, [{"name": name, "partitions": 1, "config": {"retention.bytes": "250000"}} for name in NAMES[:3]])
+    assert [line.split("delete ")[1] for line in done.stderr.splitlines() if "warning" in line] == ["about 2 records of t02"], done
+    broker.stop()
+
+
+def topics_that_grow_share_one_list_of_the_groups():
+    def lists_after(partitions, *flags):
+        assert apply(broker, [{"name": name, "partitions": partitions} for name in NAMES[:5]], *flags).returncode == 0
+        return scrape(broker).get('penstock_request_seconds_count{api="ListGroups"}', 0)
+
+    broker = Broker("groups", http=True).start()
+    before = lists_after(1, "--execute")
+    assert lists_after(2) == before + 1
+    assert lists_after(2, "--execute") == before + 3  # the change does not rely on what the validation has read
     broker.stop()
 
 
 run(the_report_tells_which_changes_of_a_request_were_made, linked_topics_are_created_grown_and_deleted_in_a_safe_order,
-    only_a_limit_on_the_size_makes_the_broker_describe_its_disks)
+    only_a_limit_on_the_size_makes_the_broker_describe_its_disks, topics_that_share_a_description_of_the_disks_get_their_own_warnings,
+    topics_that_grow_share_one_list_of_the_groups)

@@ -158,7 +158,7 @@ static bool check_wanted_growth(struct http_call *call, int32_t count)
 {
     struct http_sender sender = http_sender_of(call, TIMEOUT_MS);
     char problem[GROWTH_PROBLEM_BYTES];
-    enum kafka_error error = topic_growth_check(&sender.base, call->values[0], count, problem);
+    enum kafka_error error = topic_growth_check(&sender.base, NULL, call->values[0], count, problem);
 
     if (error != KAFKA_NONE)
         http_kafka_problem(call, error, str_of(problem), "count");
