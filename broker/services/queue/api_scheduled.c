@@ -16,9 +16,8 @@
 #include "protocol/ops/scheduled/headers.h"
 #include "protocol/ops/scheduled/walk.h"
 
-#define CANCELLED_IDS_MAX 100
-#define LEADER_WAIT_MS    5000
-#define PAGE_US           INT64_C(5000000) /* afterwards the response ends, and says where to continue */
+#define LEADER_WAIT_MS 5000
+#define PAGE_US        INT64_C(5000000) /* afterwards the response ends, and says where to continue */
 
 struct scheduled_call {
     struct scheduled_walk walk;
@@ -53,17 +52,21 @@ static bool pause_scheduled_call(struct request_sender *sender, int64_t wait_us)
     return call != NULL && http_stream_wait(call, wait_us);
 }
 
-static enum kafka_error send_change_for_user(struct scheduled_walk *walk, struct record_header *headers,
-                                             int32_t count, int64_t *ret_offset)
+static enum kafka_error send_change_for_user(struct scheduled_walk *walk, struct scheduled_change *changes,
+                                             size_t count, int64_t *ret_last_offset)
 {
     struct scheduled_call *scheduled = CONTAINER_OF(walk, struct scheduled_call, walk);
-    struct new_record record = {.partition = walk->partition,
-                                .time_ms = clock_wall_ms(scheduled->call->admin->api->clock),
-                                .key = walk->id,
-                                .headers = headers,
-                                .header_count = count};
+    int64_t now_ms = clock_wall_ms(scheduled->call->admin->api->clock);
+    struct new_record records[SCHEDULED_IDS_MAX];
 
-    if (api_produce_record(scheduled->call, scheduled->topic, &record, ret_offset))
+    for (size_t i = 0; i < count; i++)
+        records[i] = (struct new_record){.partition = walk->partition,
+                                         .time_ms = now_ms,
+                                         .key = changes[i].key,
+                                         .headers = changes[i].headers,
+                                         .header_count = changes[i].header_count,
+                                         .next = i + 1 < count ? &records[i + 1] : NULL};
+    if (api_produce_record(scheduled->call, scheduled->topic, records, ret_last_offset))
         return KAFKA_NONE;
     scheduled->call = NULL;
     return KAFKA_UNKNOWN_SERVER_ERROR;
@@ -257,7 +260,7 @@ static bool read_cancelled_ids(struct http_call *call, struct str *ids, size_t *
     struct str id;
 
     JSON_READ_FIELDS(body, {"ids", .item = &list});
-    while (json_next_up_to(&list, '[', CANCELLED_IDS_MAX, "a request takes at most 100 ids", &item) &&
+    while (json_next_up_to(&list, '[', SCHEDULED_IDS_MAX, "a request takes at most 100 ids", &item) &&
            json_text(item, &id)) {
         if (id.length == 0 || id.length > SCHEDULE_ID_BYTES_MAX)
             json_fail(item, "an id has 1 to 255 bytes");
@@ -273,42 +276,34 @@ static void omit_scheduled_record(struct scheduled_walk *walk, const scheduled_r
     (void)walk, (void)record;
 }
 
-/* Returns false if it has ended the call. */
-static bool cancel_delayed_job(struct scheduled_call *scheduled)
-{
-    struct buf *to = &scheduled->call->response_body;
-    enum kafka_error error = scheduled_walk_change(&scheduled->walk, SCHEDULED_CANCEL);
-
-    if (scheduled->call == NULL)
-        return false;
-    if (error != KAFKA_NONE) {
-        end_scheduled_call(scheduled, error, 0);
-        return false;
-    }
-    json_open(to, NULL, '{');
-    json_put_text(to, "id", scheduled->walk.id);
-    json_put_text(to, "outcome", str_of(scheduled_cancel_outcome(&scheduled->walk)));
-    json_close(to, '}');
-    return true;
-}
-
 void handle_cancel_jobs(struct http_call *call)
 {
     struct scheduled_call scheduled = {.call = call, .partition = -1, .walk.offset = -1};
-    struct str ids[CANCELLED_IDS_MAX];
+    struct str ids[SCHEDULED_IDS_MAX];
+    const char *outcomes[SCHEDULED_IDS_MAX];
+    struct buf *to = &call->response_body;
     size_t count = 0;
+    enum kafka_error error;
 
     if (!api_enter_queue_topic(call, QUEUE_DELAYED, ACL_WRITE) ||
         !api_require(call, ACL_READ, ACL_TOPIC, call->values[0]) || !read_cancelled_ids(call, ids, &count) ||
         !begin_scheduled_call(&scheduled, "jobs"))
         return;
     scheduled.walk.show = omit_scheduled_record;
-    for (size_t i = 0; i < count; i++) {
-        scheduled_walk_next_id(&scheduled.walk, ids[i]);
-        if (!cancel_delayed_job(&scheduled))
-            return;
+    error = scheduled_walk_cancel(&scheduled.walk, ids, count, outcomes);
+    if (scheduled.call == NULL)
+        return;
+    if (error != KAFKA_NONE) {
+        end_scheduled_call(&scheduled, error, 0);
+        return;
     }
-    json_close(&call->response_body, ']');
-    json_close(&call->response_body, '}');
+    for (size_t i = 0; i < count; i++) {
+        json_open(to, NULL, '{');
+        json_put_text(to, "id", ids[i]);
+        json_put_text(to, "outcome", str_of(outcomes[i]));
+        json_close(to, '}');
+    }
+    json_close(to, ']');
+    json_close(to, '}');
     api_respond(call);
 }

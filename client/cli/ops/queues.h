@@ -41,7 +41,7 @@ int queues_redrive(void *arg);
 int queues_discard(void *arg);
 
 /* These do the work of `penstock scheduled cancel` and `penstock redrive` with a connected `cli`. */
-int scheduled_cancel_id(const struct cli *cli, const char *topic, const char *id);
+int scheduled_cancel_ids(const struct cli *cli, const char *topic, char *const *ids, size_t count);
 struct redrive_options;
 int redrive_queue(const struct queues_command *queue, const struct redrive_options *options);
 

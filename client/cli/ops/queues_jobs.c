@@ -308,18 +308,15 @@ int queues_cancel(void *arg)
     struct queues_command *command = arg;
     struct cli *cli = &command->cli;
     char topic[QUEUE_TOPIC_BYTES];
-    int code = CLI_OK;
 
     for (int i = 2; i < cli->argc; i++)
         if (check_job_id(cli, cli->argv[i]) != CLI_OK)
             return CLI_USAGE;
-    if (!cli_set(cli, "acks", "all") || queues_open(command) != CLI_OK)
+    /* The cancellations stay together until the flush. */
+    if (!cli_set(cli, "acks", "all") || !cli_set(cli, "linger.ms", "1000") || queues_open(command) != CLI_OK)
         return CLI_FAILED;
     queue_topic_name(str_of(cli->argv[1]), QUEUE_DELAYED, topic);
-    for (int i = 2; i < cli->argc; i++)
-        if (scheduled_cancel_id(cli, topic, cli->argv[i]) != CLI_OK)
-            code = CLI_FAILED;
-    return code;
+    return scheduled_cancel_ids(cli, topic, cli->argv + 2, (size_t)cli->argc - 2);
 }
 
 static int read_letter_position(const struct cli *cli, const char *text, struct letter_position *ret)

@@ -5,6 +5,7 @@
 #include "client/cli/ops/cli_sender.h"
 #include "client/cli/ops/queues.h"
 #include "client/core/leaders.h"
+#include "common/minmax.h"
 #include "common/os/clock.h"
 #include "common/os/output.h"
 #include "common/os/when.h"
@@ -134,36 +135,49 @@ static void note_sent_change(const struct pst_delivery *delivery, void *arg)
 {
     struct scheduled_command *command = arg;
 
-    outcome_set(&command->sent, delivery->code, str_of(delivery->text));
-    command->sent_offset = delivery->offset;
+    if (command->sent.code == 0)
+        outcome_set(&command->sent, delivery->code, str_of(delivery->text));
+    command->sent_offset = max_i64(command->sent_offset, delivery->offset);
 }
 
-static enum kafka_error send_scheduled_change(struct scheduled_walk *walk, struct record_header *headers,
-                                              int32_t count, int64_t *ret_offset)
+static pst_err_t queue_scheduled_change(struct scheduled_command *command,
+                                        const struct scheduled_change *change, struct pst_error *error)
 {
-    struct scheduled_command *command = CONTAINER_OF(walk, struct scheduled_command, walk);
+    const struct record_header *headers = change->headers;
     struct pst_record record = PST_RECORD_INIT;
     struct pst_header copies[2];
-    struct pst_error error;
 
-    for (int32_t i = 0; i < count; i++)
+    for (int32_t i = 0; i < change->header_count; i++)
         copies[i] = (struct pst_header){headers[i].key.at, headers[i].key.length, headers[i].value.at,
                                         headers[i].value.length};
-    record.topic = walk->topic.at;
-    record.partition = walk->partition;
-    record.key = walk->id.at;
-    record.key_bytes = walk->id.length;
+    record.topic = command->walk.topic.at;
+    record.partition = command->walk.partition;
+    record.key = change->key.at;
+    record.key_bytes = change->key.length;
     record.headers = copies;
-    record.header_count = (size_t)count;
+    record.header_count = (size_t)change->header_count;
+    return pst_produce(command->producer, &record, NULL, error);
+}
+
+static enum kafka_error send_scheduled_change(struct scheduled_walk *walk, struct scheduled_change *changes,
+                                              size_t count, int64_t *ret_last_offset)
+{
+    struct scheduled_command *command = CONTAINER_OF(walk, struct scheduled_command, walk);
+    struct pst_error error;
+    size_t queued = 0;
+
     if (command->producer == NULL &&
         pst_producer_new(command->cli.client, note_sent_change, command, &command->producer, &error) != 0)
         return note_scheduled_failure(command, error.code, error.text);
-    if (pst_produce(command->producer, &record, NULL, &error) != 0 ||
-        pst_producer_flush(command->producer, CLI_TIMEOUT_MS, &error) != 0) {
+    command->sent.code = 0;
+    command->sent_offset = -1;
+    while (queued < count && queue_scheduled_change(command, &changes[queued], &error) == 0)
+        queued++;
+    if (queued < count || pst_producer_flush(command->producer, CLI_TIMEOUT_MS, &error) != 0) {
         pst_producer_purge(command->producer, PST_PURGE_ALL, NULL);
         return note_scheduled_failure(command, error.code, error.text);
     }
-    *ret_offset = command->sent_offset;
+    *ret_last_offset = command->sent_offset;
     return note_scheduled_failure(command, command->sent.code, command->sent.text);
 }
 
@@ -359,27 +373,8 @@ static int scheduled_cancel(void *arg)
     return change_named_record(arg, SCHEDULED_CANCEL);
 }
 
-int scheduled_cancel_id(const struct cli *cli, const char *topic, const char *id)
+static int print_cancel_outcome(const struct cli *cli, const char *id, const char *outcome)
 {
-    struct scheduled_command command = {*cli, .walk = {.end_partition = 1, .id = str_of(id), .offset = -1}};
-    enum kafka_error error;
-    const char *outcome;
-
-    command.is_silent = true;
-    if (!equip_scheduled_walk(&command, topic))
-        return CLI_FAILED;
-    if (cli->dry_run) {
-        int code = preview_scheduled_change(&command, "cancel");
-
-        arena_free(command.walk.arena);
-        return code;
-    }
-    error = scheduled_walk_change(&command.walk, SCHEDULED_CANCEL);
-    pst_producer_free(command.producer);
-    arena_free(command.walk.arena);
-    if (error != KAFKA_NONE)
-        return report_scheduled_failure(&command, error);
-    outcome = scheduled_cancel_outcome(&command.walk);
     if (strcmp(outcome, "cancelled") == 0) {
         cli_print_done(cli, outcome, "id", id);
         return CLI_OK;
@@ -389,6 +384,51 @@ int scheduled_cancel_id(const struct cli *cli, const char *topic, const char *id
                   ? "the cancellation is stored but not confirmed, perhaps because a transaction is open"
                   : "no delayed job has this id; a job that is due cannot be cancelled");
     return CLI_FAILED;
+}
+
+/* A dry run takes one id. */
+static int cancel_some_ids(const struct cli *cli, const char *topic, char *const *names, size_t count)
+{
+    struct scheduled_command command = {*cli,
+                                        .walk = {.end_partition = 1, .id = str_of(names[0]), .offset = -1}};
+    const char *outcomes[SCHEDULED_IDS_MAX];
+    struct str ids[SCHEDULED_IDS_MAX];
+    enum kafka_error error;
+    int code = CLI_OK;
+
+    command.is_silent = true;
+    if (!equip_scheduled_walk(&command, topic))
+        return CLI_FAILED;
+    if (cli->dry_run) {
+        code = preview_scheduled_change(&command, "cancel");
+        arena_free(command.walk.arena);
+        return code;
+    }
+    for (size_t i = 0; i < count; i++)
+        ids[i] = str_of(names[i]);
+    error = scheduled_walk_cancel(&command.walk, ids, count, outcomes);
+    pst_producer_free(command.producer);
+    arena_free(command.walk.arena);
+    if (error != KAFKA_NONE)
+        code = report_scheduled_failure(&command, error);
+    for (size_t i = 0; i < count; i++) {
+        if (error != KAFKA_NONE)
+            cli_error(cli, "%s: the job may still be delayed; cancel it again", names[i]);
+        else if (print_cancel_outcome(cli, names[i], outcomes[i]) != CLI_OK)
+            code = CLI_FAILED;
+    }
+    return code;
+}
+
+int scheduled_cancel_ids(const struct cli *cli, const char *topic, char *const *ids, size_t count)
+{
+    size_t step = cli->dry_run ? 1 : SCHEDULED_IDS_MAX;
+    int code = CLI_OK;
+
+    for (size_t i = 0; i < count; i += step)
+        if (cancel_some_ids(cli, topic, ids + i, min_size(step, count - i)) != CLI_OK)
+            code = CLI_FAILED;
+    return code;
 }
 
 static int scheduled_reschedule(void *arg)

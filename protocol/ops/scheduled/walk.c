@@ -198,22 +198,41 @@ bool scheduled_walk_resume(struct scheduled_walk *walk, struct str place)
 
 /* ---- changing ---- */
 
-static enum kafka_error send_walk_change(struct scheduled_walk *walk, int64_t due_ms, int64_t *ret_offset)
+struct changed_record {
+    struct str id;                      /* null: walk->offset names it */
+    const struct changed_record *first; /* if the list has had the id before */
+    bool is_shown, is_incomplete, is_too_late;
+
+    /* in the present partition */
+    bool needs_change;
+    bool may_be_unread;
+    int64_t offset; /* -1: it was not seen waiting */
+    int64_t stored_offset, scanned_offset;
+};
+
+static enum kafka_error send_walk_changes(struct scheduled_walk *walk, const struct changed_record *records,
+                                          size_t count, int64_t due_ms, int64_t *ret_last_offset)
 {
     bool cancels = due_ms == SCHEDULED_CANCEL;
-    struct record_header headers[2];
+    struct scheduled_change changes[SCHEDULED_IDS_MAX], *to = changes;
     char offset[24], due[24];
 
     snprintf(offset, sizeof offset, "%" PRId64, walk->offset);
     snprintf(due, sizeof due, "%" PRId64, due_ms);
-    if (str_is_null(walk->id))
-        headers[0] = (struct record_header){.key = str_of(cancels ? HEADER_CANCEL : HEADER_RESCHEDULE),
-                                            .value = str_of(offset)};
-    else
-        headers[0] = (struct record_header){.key = str_of(cancels ? HEADER_CANCEL_ID : HEADER_RESCHEDULE_ID),
-                                            .value = walk->id};
-    headers[1] = (struct record_header){.key = STR_LITERAL(HEADER_DELIVER_AT), .value = str_of(due)};
-    return walk->produce(walk, headers, cancels ? 1 : 2, ret_offset);
+    for (const struct changed_record *it = records; it < records + count; it++) {
+        if (!it->needs_change)
+            continue;
+        *to = (struct scheduled_change){.key = it->id, .header_count = cancels ? 1 : 2};
+        if (str_is_null(it->id))
+            to->headers[0] = (struct record_header){
+                .key = str_of(cancels ? HEADER_CANCEL : HEADER_RESCHEDULE), .value = str_of(offset)};
+        else
+            to->headers[0] = (struct record_header){
+                .key = str_of(cancels ? HEADER_CANCEL_ID : HEADER_RESCHEDULE_ID), .value = it->id};
+        to->headers[1] = (struct record_header){.key = STR_LITERAL(HEADER_DELIVER_AT), .value = str_of(due)};
+        to++;
+    }
+    return to == changes ? KAFKA_NONE : walk->produce(walk, changes, (size_t)(to - changes), ret_last_offset);
 }
 
 static bool has_change_worked(const scheduled_record *record, int64_t due_ms)
@@ -224,83 +243,131 @@ static bool has_change_worked(const scheduled_record *record, int64_t due_ms)
 }
 
 /* Traces the record from where it was seen waiting. Returns false if the result stays unknown. */
-static bool show_changed_record(struct scheduled_walk *walk, scheduled_answer *answer, int64_t change_offset,
-                                int64_t due_ms)
+static bool show_changed_record(struct scheduled_walk *walk, struct changed_record *record,
+                                int64_t change_offset, int64_t due_ms)
 {
-    int64_t offset = answer->scheduled->offset;
+    scheduled_answer answer = {0};
 
-    walk->mode = SCHEDULED_TRACE;
-    walk->cursor[CURSOR_NEXT] = answer->scanned_offset;
-    walk->cursor[CURSOR_RECORD] = answer->scheduled->stored_offset;
+    enter_walk_partition(walk, SCHEDULED_TRACE, walk->partition);
+    walk->id = record->id;
+    walk->cursor[CURSOR_NEXT] = record->scanned_offset;
+    walk->cursor[CURSOR_RECORD] = record->stored_offset;
     while (walk->cursor[CURSOR_NEXT] != SCHEDULED_END) {
-        if (ask_walk_leader(walk, offset, 1, answer) != KAFKA_NONE)
+        if (ask_walk_leader(walk, record->offset, 1, &answer) != KAFKA_NONE)
             return false;
-        if (answer->applied_offset > change_offset)
-            take_walk_answer(walk, answer);
+        if (answer.applied_offset > change_offset)
+            take_walk_answer(walk, &answer);
         else if (!pause_walk(walk, CHANGE_PATIENCE_US))
             return false;
     }
-    if (answer->scheduled_count > 0 && !has_change_worked(answer->scheduled, due_ms))
-        walk->is_too_late = true;
-    return answer->scheduled_count > 0;
+    if (answer.scheduled_count <= 0)
+        return false;
+    record->is_shown = true;
+    record->is_too_late |= !has_change_worked(answer.scheduled, due_ms);
+    return true;
 }
 
-static enum kafka_error change_in_partition(struct scheduled_walk *walk, int64_t due_ms)
+static enum kafka_error find_changed_record(struct scheduled_walk *walk, struct changed_record *record)
 {
     scheduled_answer answer;
-    int64_t change_offset;
-    bool may_be_unread;
-    enum kafka_error error = ask_when_current(walk, 1, &answer, &may_be_unread);
+    enum kafka_error error;
 
+    enter_walk_partition(walk, SCHEDULED_FIND, walk->partition);
+    walk->id = record->id;
+    error = ask_when_current(walk, 1, &answer, &record->may_be_unread);
     if (error != KAFKA_NONE)
         return error;
     if (walk->offset >= 0 && (walk->offset < answer.scanned_offset || walk->offset >= answer.offset))
-        may_be_unread = false;
-    if (answer.scheduled_count <= 0 && !may_be_unread)
+        record->may_be_unread = false;
+    record->needs_change = record->may_be_unread;
+    record->offset = -1;
+    if (answer.scheduled_count <= 0)
         return KAFKA_NONE;
-    if (answer.scheduled_count > 0 && answer.scheduled->state == SCHEDULED_DELIVERING && !may_be_unread) {
+    if (answer.scheduled->state == SCHEDULED_DELIVERING && !record->may_be_unread) {
         take_walk_answer(walk, &answer);
-        walk->is_too_late = true;
+        record->is_shown = record->is_too_late = true;
         return KAFKA_NONE;
     }
-    error = send_walk_change(walk, due_ms, &change_offset);
-    if (error == KAFKA_NONE &&
-        (answer.scheduled_count <= 0 || !show_changed_record(walk, &answer, change_offset, due_ms)))
-        walk->is_incomplete = true;
+    record->needs_change = true;
+    record->offset = answer.scheduled->offset;
+    record->stored_offset = answer.scheduled->stored_offset;
+    record->scanned_offset = answer.scanned_offset;
+    return KAFKA_NONE;
+}
+
+static enum kafka_error change_in_partition(struct scheduled_walk *walk, struct changed_record *records,
+                                            size_t count, int64_t due_ms)
+{
+    enum kafka_error error = KAFKA_NONE;
+    int64_t last_offset = -1;
+
+    for (size_t i = 0; i < count && error == KAFKA_NONE; i++) {
+        if (records[i].first != NULL)
+            continue;
+        error = find_changed_record(walk, &records[i]);
+        if (count > 1 && !records[i].may_be_unread) /* only a leader that stays behind uses up the patience */
+            walk->waited_us = 0;
+    }
+    if (error == KAFKA_NONE)
+        error = send_walk_changes(walk, records, count, due_ms, &last_offset);
+    for (struct changed_record *it = records; it < records + count && error == KAFKA_NONE; it++)
+        if (it->needs_change && (it->offset < 0 || !show_changed_record(walk, it, last_offset, due_ms)))
+            it->is_incomplete = true;
     return error;
 }
 
-enum kafka_error scheduled_walk_change(struct scheduled_walk *walk, int64_t due_ms)
+static enum kafka_error change_in_partitions(struct scheduled_walk *walk, struct changed_record *records,
+                                             size_t count, int64_t due_ms)
 {
     int32_t failed_partition = walk->end_partition;
     enum kafka_error first_error = KAFKA_NONE;
 
-    for (int32_t i = walk->first_partition; i < walk->end_partition; i++) {
-        enum kafka_error error;
+    for (walk->partition = walk->first_partition; walk->partition < walk->end_partition; walk->partition++) {
+        enum kafka_error error = change_in_partition(walk, records, count, due_ms);
 
-        enter_walk_partition(walk, SCHEDULED_FIND, i);
-        error = change_in_partition(walk, due_ms);
         if (error != KAFKA_NONE && first_error == KAFKA_NONE) {
             first_error = error;
-            failed_partition = i;
+            failed_partition = walk->partition;
         }
     }
     walk->partition = failed_partition;
     return first_error;
 }
 
-const char *scheduled_cancel_outcome(const struct scheduled_walk *walk)
+enum kafka_error scheduled_walk_change(struct scheduled_walk *walk, int64_t due_ms)
 {
-    if (walk->is_incomplete && !walk->is_too_late)
-        return "pending";
-    return walk->is_too_late || walk->count == 0 ? "not_delayed" : "cancelled";
+    struct changed_record record = {.id = walk->id};
+    enum kafka_error error = change_in_partitions(walk, &record, 1, due_ms);
+
+    walk->is_incomplete |= record.is_incomplete;
+    walk->is_too_late |= record.is_too_late;
+    return error;
 }
 
-void scheduled_walk_next_id(struct scheduled_walk *walk, struct str id)
+/* A repeated id finds nothing left to cancel. */
+static const char *cancel_outcome(const struct changed_record *record)
 {
-    if (!walk->is_incomplete)
-        walk->waited_us = 0;
-    walk->id = id;
-    walk->count = 0;
-    walk->is_incomplete = walk->is_too_late = walk->has_found = false;
+    const struct changed_record *first = record->first != NULL ? record->first : record;
+
+    if (first->is_incomplete && !first->is_too_late)
+        return "pending";
+    return record->is_shown && !record->is_too_late ? "cancelled" : "not_delayed";
+}
+
+enum kafka_error scheduled_walk_cancel(struct scheduled_walk *walk, const struct str *ids, size_t count,
+                                       const char **ret_outcomes)
+{
+    struct changed_record records[SCHEDULED_IDS_MAX] = {0};
+    enum kafka_error error;
+
+    for (size_t i = 0; i < count; i++) {
+        records[i].id = ids[i];
+        for (size_t k = 0; k < i && records[i].first == NULL; k++)
+            if (str_equal(ids[k], ids[i]))
+                records[i].first = &records[k];
+    }
+    error = change_in_partitions(walk, records, count, SCHEDULED_CANCEL);
+    for (size_t i = 0; i < count; i++)
+        ret_outcomes[i] = cancel_outcome(&records[i]);
+    return error;
 }

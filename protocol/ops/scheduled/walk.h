@@ -11,16 +11,23 @@
 
 #define SCHEDULED_PLACE_BYTES 160
 #define SCHEDULED_CANCEL      (-1) /* instead of a due time */
+#define SCHEDULED_IDS_MAX     100
+
+/* A record without a value that changes a waiting one. */
+struct scheduled_change {
+    struct str key;
+    struct record_header headers[2];
+    int32_t header_count;
+};
 
 /* The caller sets the fields "in", and zeroes the rest. The strings are borrowed. */
 struct scheduled_walk {
     /* in */
     struct request_sender *sender;
     struct arena *arena; /* for responses; the sender may clear it before each request */
-    /* Gives the program's producer a record for `partition` with `id` as its key and no value, with acks=all.
-     */
-    enum kafka_error (*produce)(struct scheduled_walk *walk, struct record_header *headers, int32_t count,
-                                int64_t *ret_offset);
+    /* Gives the program's producer up to SCHEDULED_IDS_MAX records for `partition` at once, with acks=all. */
+    enum kafka_error (*produce)(struct scheduled_walk *walk, struct scheduled_change *changes, size_t count,
+                                int64_t *ret_last_offset);
     void (*show)(struct scheduled_walk *walk, const scheduled_record *record);
     struct str topic;
     int32_t first_partition;
@@ -53,10 +60,10 @@ MUST_CHECK bool scheduled_walk_resume(struct scheduled_walk *walk, struct str pl
 /* Cancels the wanted record or gives it another due time, in each partition where it waits, and shows the
  * result. Returns the first Kafka error code; the other partitions are changed nevertheless. */
 MUST_CHECK enum kafka_error scheduled_walk_change(struct scheduled_walk *walk, int64_t due_ms);
-/* Readies the walk for the change of another record. It does not wait again for a leader that is behind. */
-void scheduled_walk_next_id(struct scheduled_walk *walk, struct str id);
-/* After a cancellation without an error, returns "cancelled", "not_delayed" or "pending". */
-const char *scheduled_cancel_outcome(const struct scheduled_walk *walk);
+/* Does the same for up to SCHEDULED_IDS_MAX ids, whose cancellations share a sync. Gives each id the outcome
+ * "cancelled", "not_delayed" or "pending". After an error, the outcomes mean nothing. */
+MUST_CHECK enum kafka_error scheduled_walk_cancel(struct scheduled_walk *walk, const struct str *ids,
+                                                  size_t count, const char **ret_outcomes);
 
 const char *scheduled_state_name(int8_t state);
 /* Returns a static text that explains an error of a walk. */

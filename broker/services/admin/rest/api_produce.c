@@ -127,8 +127,9 @@ static bool make_batch(struct http_call *call, const struct new_record *record,
                                                    .size_max = BATCH_BYTES_MAX};
     enum pst_status status = builder == NULL ? PST_NOMEM : PST_OK;
 
-    if (status == PST_OK) {
+    if (status == PST_OK)
         record_batch_builder_reset(builder, &settings);
+    for (; status == PST_OK && record != NULL; record = record->next) {
         status = record_batch_builder_add(builder, record->time_ms, record->key, record->value,
                                           record->headers, record->header_count);
     }
@@ -156,6 +157,8 @@ static bool read_produce_result(struct http_call *call, const struct produce_res
         return false;
     }
     *ret_offset = part->base_offset;
+    for (const struct new_record *it = record->next; it != NULL; it = it->next)
+        ++*ret_offset;
     if (part->log_append_time_ms >= 0)
         record->time_ms = part->log_append_time_ms;
     return true;
@@ -173,6 +176,28 @@ static bool send_batch(struct http_call *call, int32_t leader, int32_t partition
     return change_at_leader(call, leader, API_PRODUCE, 9, &request.body, ret);
 }
 
+static bool is_batch_too_large(const struct produce_response *response)
+{
+    const produce_result *part = single_produce_result(response);
+
+    return part != NULL &&
+           (part->error_code == KAFKA_MESSAGE_TOO_LARGE || part->error_code == KAFKA_RECORD_LIST_TOO_LARGE);
+}
+
+static bool produce_one_by_one(struct http_call *call, const struct metadata_topic *topic,
+                               const struct new_record *first, int64_t *ret_offset)
+{
+    for (const struct new_record *it = first; it != NULL; it = it->next) {
+        struct new_record alone = *it;
+
+        alone.partition = first->partition;
+        alone.next = NULL;
+        if (!api_produce_record(call, topic, &alone, ret_offset))
+            return false;
+    }
+    return true;
+}
+
 bool api_produce_record(struct http_call *call, const struct metadata_topic *topic, struct new_record *record,
                         int64_t *ret_offset)
 {
@@ -185,6 +210,8 @@ bool api_produce_record(struct http_call *call, const struct metadata_topic *top
 
     record_batch_builder_free(builder);
     record->partition = partition;
+    if (is_sent && record->next != NULL && is_batch_too_large(&response))
+        return produce_one_by_one(call, topic, record, ret_offset);
     return is_sent && read_produce_result(call, &response, record, ret_offset);
 }
 

@@ -14,10 +14,12 @@ struct new_record {
     struct str value;
     struct record_header *headers;
     int32_t header_count;
+    struct new_record *next; /* a further record for the same partition, or NULL */
 };
 
 /* Produces a record to the topic in the call's path, for its user and with acks=all, and sets its partition
- * and its time. Returns false if it has ended the call with an error. Blocks. */
+ * and its time. Further records share its batch if they fit, and *ret_offset is that of the last. Returns
+ * false if it has ended the call with an error. Blocks. */
 MUST_CHECK bool api_produce_record(struct http_call *call, const struct metadata_topic *topic,
                                    struct new_record *record, int64_t *ret_offset);
 
