@@ -22,6 +22,7 @@ struct imported_subject {
     const char *config; /* the request, if the settings differ */
     struct str mode;    /* after the import; null: the global one */
     bool needs_change;
+    bool is_one_write; /* the target has no live version, and lacks nothing but the only one */
     bool is_in_import_mode;
 };
 
@@ -115,6 +116,8 @@ static bool plan_subject_versions(struct schema_import *import, struct imported_
         import->present += version->missing == NULL;
         import->deleted += version->needs_deletion;
         subject->needs_change |= version->missing != NULL || version->needs_deletion;
+        subject->is_one_write =
+            all->count == 1 && live_here == NULL && version->missing != NULL && !version->needs_deletion;
     }
     return true;
 }
@@ -174,6 +177,7 @@ static bool plan_subject_config(struct schema_import *import, struct imported_su
     json_close(&json, '}');
     subject->config = registry_keep_text(import->target, &json);
     subject->needs_change = true;
+    subject->is_one_write = false;
     import->settings++;
     return true;
 }
@@ -195,6 +199,7 @@ static bool plan_subject_mode(struct schema_import *import, struct imported_subj
         subject->mode = old;
     if (!str_equal(subject->mode, old)) {
         subject->needs_change = true;
+        subject->is_one_write = false;
         import->settings++;
     }
     return true;
@@ -264,10 +269,23 @@ static bool write_subject_config(const struct registry_client *target, const str
                NULL;
 }
 
+/* Nobody can register in the middle of one write, so it needs no mode. A subject that is read-only refuses
+ * it, and so does an earlier release. */
+static bool import_in_one_write(const struct registry_client *target, const struct imported_subject *subject)
+{
+    const char *path = registry_path(target, "/subjects", subject->name, "/versions?import=true");
+    const char *json =
+        registry_require_memory(arena_str_dup(target->arena, subject->versions->missing->text));
+
+    return registry_try(target, "POST", path, json).status == 200;
+}
+
 static bool write_imported_subject(const struct registry_client *target, struct imported_subject *subject)
 {
     const char *path = registry_path(target, "/subjects", subject->name, "/versions");
 
+    if (subject->is_one_write && import_in_one_write(target, subject))
+        return true;
     if (!write_subject_mode(target, subject->name, STR_LITERAL("IMPORT")))
         return false;
     subject->is_in_import_mode = true;
