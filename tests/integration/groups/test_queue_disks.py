@@ -54,7 +54,8 @@ def a_job_is_deleted_only_after_its_end_is_synced() -> None:
         broker.start()
         jobs = worker.take(1)
         broker.fail("fdatasync", synced + "/*.log", "KILL")
-        worker.settle("reject", jobs)
+        with contextlib.suppress(OSError, HTTPException):  # the kill can come before the response
+            worker.settle("reject", jobs)
         wait_for(lambda name=name: has_died_or_deleted(name), "the keeper", 60)
         assert broker.process.poll() is not None, "the job was deleted before %s was synced" % synced
         broker.work()
