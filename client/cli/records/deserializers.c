@@ -366,10 +366,10 @@ static void excuse_default_failure(struct deserializers *it, const struct pst_me
 static const char *advise_of_format(const struct deserializers *it, enum record_part part,
                                     const struct decoded *decoded)
 {
-    if (!decoded->needs_registry || it->decoder.formats[part] != DECODE_AUTO)
+    if (!decoded->has_schema || decoded->format != DECODE_AUTO || it->decoder.formats[part] != DECODE_AUTO)
         return "";
-    return part == RECORD_KEY ? ", or choose the format, as in -s key=uuid"
-                              : ", or choose the format, as in -s value=uuid";
+    return part == RECORD_KEY ? "; if it has no schema, choose the format, as in -s key=uuid"
+                              : "; if it has no schema, choose the format, as in -s value=uuid";
 }
 
 void deserializers_run(struct deserializers *it, const struct pst_message *message,

@@ -10,7 +10,7 @@ from tests.integration.cli.pipelines import (ASSIGNORS, QUICK, QUICK_BROKER, SEC
 PRINT = 'echo "$(cat)"'
 PR_SET_CHILD_SUBREAPER = 36
 holder = reserve_port()
-broker = Broker("exec", QUICK_BROKER).start(holder.getsockname()[1])
+broker = Broker("exec", [*QUICK_BROKER, "penstock.http.listener="]).start(holder.getsockname()[1])
 os.environ.update(PENSTOCK_BROKER="127.0.0.1:%d" % broker.port)
 
 
@@ -286,7 +286,7 @@ def without_a_registry_only_a_queue_goes_on():
         assert broker.client().produce(topic, batch([record]))[0] == 0
     for line in lines:
         line += " -e" + executing('echo "$(cat):${PENSTOCK_RECORD_ATTEMPT-1}"')
-        assert penstock(line + " -s auto", status=1, says="add --registry URL, or choose the format, as in -s value=uuid; stopping") == b"0:1\n"
+        assert penstock(line + " -s auto", status=1, says="choose the format, as in -s value=uuid; stopping") == b"0:1\n"
         assert penstock(line + " -s value=protobuf", status=1, says="add --registry URL; stopping") == b""
         assert penstock(line + " -X %s --registry %s" % (PATIENT, registry.url)) == b'"good":1\n'
     penstock("queues send forgotten-queue later")

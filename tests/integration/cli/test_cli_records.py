@@ -15,7 +15,7 @@ os.environ.update(PENSTOCK_BROKER="127.0.0.1:%d" % broker.port)
 
 def a_pipe_is_one_whole_record():
     fill("pipes")
-    penstock("produce -t pipes <(seq 0 49999) /dev/stdin /proc/sys/kernel/ostype /dev/null", b"a\0b")
+    penstock("produce -t pipes <(seq 0 49999) /dev/stdin /proc/sys/kernel/ostype /dev/null", b"a\0b", says="add -l")
     assert content("pipes", "-D '|'") == numbers(50000) + b"|a\0b|Linux\n||"
 
 
@@ -114,7 +114,7 @@ def produce_reads_the_formats_that_consume_prints():
         b"1714568400007 2024-05-01T13:00:00.007Z 01. 13 a=31,b= 6b AAr/ shapes{p=0}"
     penstock(r"produce shapes -Z -f '%k\n%s\n'", b"\xef\xbb\xbfgone\r\n\r\n")
     penstock(r"produce shapes -f '%k\n%s\n'", "k\nv\n".encode("utf-16"), status=1, says="iconv -f UTF-16")
-    penstock("produce shapes <(seq 60000) /dev/null")
+    penstock("produce shapes <(seq 60000) /dev/null", says="add -l")
     for number, shape in enumerate(["%T %h;%K %k%R%s", r"%o %p %T{iso} %h{base64} %K %S %k{hex}%s{base64}\n"]):
         fill("shapes%d" % number)
         penstock("produce shapes%d -f '%s'" % (number, shape), content("shapes", "-f '%s'" % shape))
