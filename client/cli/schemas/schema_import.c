@@ -270,14 +270,16 @@ static bool write_subject_config(const struct registry_client *target, const str
 }
 
 /* Nobody can register in the middle of one write, so it needs no mode. A subject that is read-only refuses
- * it, and so does an earlier release. */
+ * it. So does an earlier release, unless an application has just registered the schema as another version. */
 static bool import_in_one_write(const struct registry_client *target, const struct imported_subject *subject)
 {
     const char *path = registry_path(target, "/subjects", subject->name, "/versions?import=true");
     const char *json =
         registry_require_memory(arena_str_dup(target->arena, subject->versions->missing->text));
+    struct registry_reply reply = registry_try(target, "POST", path, json);
 
-    return registry_try(target, "POST", path, json).status == 200;
+    return reply.status == 200 &&
+           registry_number(json_tree_get(reply.json, "version")) == subject->versions->number;
 }
 
 static bool write_imported_subject(const struct registry_client *target, struct imported_subject *subject)

@@ -1,4 +1,8 @@
 """A new subject with one version is imported by one write, without a change of its mode."""
+import http.client
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
 from tests.harness.journal import skip_in_memory
 from tests.harness.penstock import Broker, run
 from tests.harness.schemas import Schemas, avro_record
@@ -50,5 +54,39 @@ def the_write_needs_the_permissions_of_an_import_and_of_the_mode():
     broker.stop()
 
 
+def an_earlier_release_that_responds_with_another_version_has_not_imported():
+    class EarlierRelease(BaseHTTPRequestHandler):
+        """Ignores the parameter, and lets a serializer register the schema just before."""
+
+        def forward(self):
+            if self.path.endswith("?import=true"):
+                assert target.register("late", '"int"') == 40
+            connection = http.client.HTTPConnection("127.0.0.1", new.http_port, timeout=120)
+            connection.request(self.command, self.path.removesuffix("?import=true"), self.rfile.read(int(self.headers["Content-Length"] or 0)),
+                               {"Content-Type": "application/json"})
+            response = connection.getresponse()
+            body = response.read()
+            connection.close()
+            self.send_response(response.status)
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body)
+
+        do_GET = do_PUT = do_POST = do_DELETE = forward
+
+    old, new = Broker("source", http=True).start(), Broker("earlier", http=True).start()
+    source, target = Schemas(old), Schemas(new)
+    source.do("POST", "/subjects/late/versions?import=true", {"schema": '"int"', "id": 40, "version": 5})
+    target.do("POST", "/subjects/other/versions?import=true", {"schema": '"int"', "id": 40})
+    with ThreadingHTTPServer(("127.0.0.1", 0), EarlierRelease) as proxy:
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        new.cli("schemas", "import", url_of(old), "-r", "http://127.0.0.1:%d/registry" % proxy.server_port)
+        proxy.shutdown()
+    assert target.get("/subjects/late/versions") == [1, 5]
+    old.stop()
+    new.stop()
+
+
 skip_in_memory()
-run(a_subject_takes_one_sync, the_write_needs_the_permissions_of_an_import_and_of_the_mode)
+run(a_subject_takes_one_sync, the_write_needs_the_permissions_of_an_import_and_of_the_mode,
+    an_earlier_release_that_responds_with_another_version_has_not_imported)
