@@ -59,6 +59,18 @@ def every_node_shows_every_job() -> None:
     eventually(expect_jobs_everywhere, 60)
 
 
+def each_node_cancels_jobs_of_all_partitions() -> None:
+    queue = create_queue(nodes[1], "cancelled", partitions=3, replicas=3)
+    ids = ["job-%d" % number for number in range(48)]
+    queue.put(*({"body": "v", "id": name, "delay_ms": 3600000} for name in [*ids, "kept"]))
+    for at, node in enumerate(running):
+        answer = node.ask("POST", "/queues/cancelled/cancel", {"ids": ["absent", *ids[at::4]]})
+        assert [job["outcome"] for job in answer[1]["jobs"]] == ["not_delayed"] + ["cancelled"] * 12, answer
+    assert penstock("queues cancel cancelled " + " ".join(ids[3::4])).split()[1::2] == ids[3::4]
+    assert penstock("scheduled list cancelled.later -q") == "kept\n"
+    assert nodes[1].ask("DELETE", "/queues/cancelled")[0] in (200, 204)
+
+
 def a_missing_permission_hides_only_its_queue() -> None:
     def alice_sees_only_mail() -> bool:
         for node in running:
@@ -118,6 +130,6 @@ if __name__ == "__main__":
     for member in running:
         member.settings += SETTINGS
     with cluster:
-        run(all_nodes_agree, a_missing_permission_hides_only_its_queue, every_node_shows_every_job,
+        run(all_nodes_agree, a_missing_permission_hides_only_its_queue, every_node_shows_every_job, each_node_cancels_jobs_of_all_partitions,
             each_node_names_a_transaction_whose_coordinator_is_not_the_leader,
             new_leaders_need_no_worker_and_a_lost_partition_is_unknown)
