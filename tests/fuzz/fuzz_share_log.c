@@ -21,6 +21,10 @@ static uint64_t digest_of_state(const struct stored_state *state)
         digest = digest * 31 + (uint64_t)span->last + span->state + (uint64_t)span->delivery_count * 7;
     }
     in_flight_free(&flight);
+    for (int32_t i = 0; i < state->unaccepted.count; i++) {
+        BUG_ON(state->unaccepted.bounds[i] < 0);
+        digest = digest * 31 + (uint64_t)state->unaccepted.bounds[i];
+    }
     return digest;
 }
 
