@@ -44,6 +44,7 @@ def only_the_record_that_was_shown_is_skipped(site: Site, way: Way, name: str) -
     assert "no partition" in refusal_of(lambda: plan_skip(way, name, name, 3))
     assert "no such group" in refusal_of(lambda: plan_skip(way, name + "-typo", name, 0))
     site.commit(name, {(name, 1): 2})
+    assert "past offset 1 already" in refusal_of(lambda: plan_skip(way, name, name, 1, 1))
     skip = plan_skip(way, name)
     assert skip.shown == (name, 0, 1, "poison") and site.committed(name)[name, 0] == 1
     site.produce(name, 0, 1)

@@ -26,7 +26,8 @@ static const char usage[] =
     "reset-offsets only shows the new offsets unless --execute is given.  The group must have no members.\n"
     "WHERE is one of --to-..., --by-duration, --shift-by and --from-file.\n"
     "skip shows a poison record.  With --execute it removes the members, which join again, and moves\n"
-    "the group past that record.  First stop any consumer that commits without joining the group.\n"
+    "the group past that record.  If the records before it are not committed, as is usual after a\n"
+    "crash, add --and-earlier.  First stop any consumer that commits without joining the group.\n"
     "TIME-LAG is the age of the oldest unread record.  describe names a transaction that holds records.\n"
     "For a share group, the offsets are its start offsets, and the lag counts its unfinished records.\n"
     "For a streams group, describe and members also show the tasks.\n";
@@ -38,7 +39,8 @@ static const char examples[] =
     "  penstock groups reset-offsets billing -t orders --to-earliest\n"
     "  penstock groups reset-offsets workers --share -t orders --to-earliest --execute\n"
     "  penstock groups reset-offsets billing --all-topics --by-duration PT1H --execute\n"
-    "  penstock groups skip billing -t orders:0 --offset 5\n";
+    "  penstock groups skip billing -t orders:0 --offset 5\n"
+    "  penstock groups skip billing -t orders:0 --offset 5 --and-earlier --execute\n";
 
 static bool take_reset(struct groups *groups, enum offset_reset kind)
 {

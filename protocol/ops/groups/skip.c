@@ -25,6 +25,7 @@ struct skip_search {
     int choice_count;    /* partitions with a next record */
     const char *choices; /* their names */
     const char *held;    /* the name of a partition whose next record an open transaction holds, or NULL */
+    bool is_past;        /* the partition has no next record, and the group has passed the named one */
 };
 
 static bool refuse_moved_group(struct group_client *client, struct skip_plan *plan)
@@ -117,6 +118,7 @@ static bool search_partition(struct skip_search *it, const struct partition_lag 
         return false;
     if (next.record.offset < 0) {
         it->held = stable < row->offsets.end ? name : it->held;
+        it->is_past = it->request.offset >= 0 && it->request.offset < from;
         return true;
     }
     it->choices = it->choice_count == 0 ? name : arena_printf(it->client->arena, "%s, %s", it->choices, name);
@@ -169,6 +171,11 @@ static bool check_only_choice(struct skip_search *it, int64_t visible)
 
     if (!str_is_null(it->request.digest) && !str_equal(it->request.digest, plan->digest))
         return refuse_moved_group(client, it->plan);
+    if (it->is_past) {
+        it->plan->is_outdated = true;
+        return group_fail(client, KAFKA_INVALID_REQUEST, "the group is past offset %" PRId64 " already",
+                          it->request.offset);
+    }
     if (it->choice_count == 0 && it->held != NULL)
         return group_fail(client, KAFKA_INVALID_REQUEST,
                           "an open transaction holds the group's next record in %s; see penstock "
