@@ -470,7 +470,7 @@ CREATION_BUGS = {
 }
 START_BUGS = {
     "the batch is not finished": ("broker/core/log/manager/log_loading.c",
-                                  "if (home->syncs_singly || sync_batch_finish(", "if (false && sync_batch_finish("),
+                                  "status = sync_batch_finish(", "status = true ? PST_OK : sync_batch_finish("),
     "a failed sync is ignored": ("broker/core/log/manager/log_loading.c", 'log_dir_fail(home->dir, "syncing the recovered partitions failed");', "{}"),
     "the epochs are renamed before their sync": ("broker/core/log/files/sync_batch.c", "batch->later.rename = note_file_change;", ""),
     "the epochs are not saved": (FLUSHER, "status = raise_recovery_point(log, log->end_offset);",

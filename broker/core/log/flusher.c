@@ -586,3 +586,14 @@ enum pst_status log_flush_recovered(struct log *log, struct sync_batch *batch)
     log->env.files = files;
     return status;
 }
+
+void log_flush_without_batch(struct log *log)
+{
+    int64_t checkpointed = max_i64(log_end_evidence(log)->recovery_point, 0);
+
+    if (log->recovery_point <= checkpointed || log->had_damage || log_is_short(log))
+        return;
+    keep_epochs_unsaved(log);
+    atomic_store(&log->recovery_point, checkpointed);
+    (void)!log_flush(log); /* the records are synced already, and an I/O error takes the log offline */
+}

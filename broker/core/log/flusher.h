@@ -19,4 +19,8 @@ MUST_CHECK enum pst_status flusher_note_synced(struct log *log, const struct syn
  * Fails like log_flush. The log's state must refuse appends, and the caller holds sync_lock. Blocks. */
 MUST_CHECK enum pst_status log_flush_and_revoke(struct log *log);
 
+/* Call it if the batch of a log's opening has synced the files, but could not rename them all. The log saves
+ * its leader epochs itself, or goes back to its former recovery point. Blocks. */
+void log_flush_without_batch(struct log *log);
+
 #endif

@@ -29,7 +29,7 @@ void sync_batch_free(struct sync_batch *batch); /* accepts NULL */
 const struct file_ops *sync_batch_enter(struct sync_batch *batch);
 void sync_batch_leave(void);
 /* Call this after all threads have left. A failure leaves some files new and the others old, as a crash
- * might. */
+ * might. A failed sync gives PST_IO, and after any other failure all contents are durable. */
 MUST_CHECK enum pst_status sync_batch_finish(struct sync_batch *batch, sync_all_fn *sync, int fd);
 
 #endif

@@ -13,6 +13,7 @@
 #include "broker/core/log/files/set_aside.h"
 #include "broker/core/log/files/sync_batch.h"
 #include "broker/core/log/files/trash.h"
+#include "broker/core/log/flusher.h"
 #include "broker/core/log/log_manifest.h"
 #include "broker/core/log/lost_end.h"
 #include "broker/core/log/manager/former_dirs.h"
@@ -418,17 +419,24 @@ static void begin_load_batch(const struct load *load, unsigned dir)
 static void finish_load_batch(const struct load *load, unsigned dir)
 {
     struct manager_dir *home = &load->manager->dirs[dir];
+    enum pst_status status = PST_IO;
 
     if (home->load_batch == NULL)
         return;
-    if (home->syncs_singly || sync_batch_finish(home->load_batch, load->manager->settings.sync_all,
-                                                log_dir_descriptor(home->dir)) != PST_OK)
+    if (!home->syncs_singly)
+        status = sync_batch_finish(home->load_batch, load->manager->settings.sync_all,
+                                   log_dir_descriptor(home->dir));
+    if (status == PST_IO)
         log_dir_fail(home->dir, "syncing the recovered partitions failed");
     sync_batch_free(home->load_batch);
     home->load_batch = NULL;
-    for (struct load_job *job = load->jobs; job != NULL; job = job->next)
-        if (job->dir == dir)
-            remember_opened_log(job);
+    for (struct load_job *job = load->jobs; job != NULL; job = job->next) {
+        if (job->dir != dir || job->status != PST_OK)
+            continue;
+        if (status != PST_OK && status != PST_IO) /* a quota may refuse a rename */
+            log_flush_without_batch(job->log);
+        remember_opened_log(job);
+    }
 }
 
 /* The folders of all directories. Sorted by name, they show the resolver a topic's partitions together. */
