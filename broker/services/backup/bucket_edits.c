@@ -351,6 +351,17 @@ static enum pst_status note_erased_topic(struct erasure *erasure, const struct s
     return PST_OK;
 }
 
+/* An erasure flags its topic before it rewrites a pack, so this finds each one that ours may have undone. */
+static enum pst_status refuse_later_flag(struct erasure *erasure, const struct store_entry *entry)
+{
+    struct uuid id;
+
+    if (!uuid_parse(tier_key_last_part(entry->key), &id) || topic_set_has(erasure->erased, &id))
+        return PST_OK;
+    return store_fail(erasure->error, PST_BUSY, "run the command again",
+                      "another erasure has run at the same time, and the packs may have its records again");
+}
+
 struct erasure_step {
     struct erasure *erasure;
     enum pst_status (*visit)(struct erasure *erasure, const struct store_entry *entry);
@@ -459,6 +470,9 @@ enum pst_status bucket_erase_topic(const struct manifest_index *index, struct st
                                   erase_from_pack_or_queue);
     if (status == PST_OK)
         status = erase_from_queued_packs(&erasure);
+    if (status == PST_OK)
+        status = run_erasure_step(&erasure, tier_key_of("%s/" ERASED_FOLDER, index->cluster_id),
+                                  refuse_later_flag);
     free_erasure(&erasure);
     return status;
 }

@@ -21,8 +21,8 @@ struct erasure_workers {
 };
 
 /* Destroys a deleted topic's records at once: deletes its objects, and overwrites its bytes in the packs with
- * zeros. All rounds stay restorable without it. Returns PST_BUSY if a head still has the topic. Without
- * `workers`, the calling thread sends all requests. */
+ * zeros. All rounds stay restorable without it. Returns PST_BUSY if a head still has the topic, or if
+ * another erasure has begun meanwhile. Without `workers`, the calling thread sends all requests. */
 MUST_CHECK enum pst_status bucket_erase_topic(const struct manifest_index *index, struct str topic,
                                               const struct uuid *topic_id,
                                               const struct erasure_workers *workers,

@@ -16,19 +16,21 @@ broker.url = store.url
 
 
 def fill_bucket() -> None:
-    """Both topics share the packs. The store holds each manifest until the next round's records are written. The last pack is large."""
+    """The topics share the packs. The store holds each manifest until the next round's records are written. The last pack is large."""
     client = broker.start().client()
-    for topic in "public", "cards":
+    for topic in "public", "cards", "notes":
         create(client, topic)
     for sizes in [[10]] * ROUNDS + [[900000] * 3]:
         store.requests.clear()
         store.fail(HELD, "PUT", "/manifests/")
         wait_for(lambda: any(request.fault == HELD for request in store.requests), "a round")
         assert client.produce("cards", batch([b"private"]))[0] == 0
+        assert client.produce("notes", batch([b"intimate"]))[0] == 0
         assert all(client.produce("public", batch([bytes(size)]))[0] == 0 for size in sizes)
         store.release()
     wait_for(lambda: any(len(content) > 2 << 20 and b"private" in content for content in list(store.objects.values())), "the large pack")
     broker.cli("topics", "delete", "cards")
+    broker.cli("topics", "delete", "notes")
     broker.stop_completely()
 
 
@@ -103,5 +105,24 @@ def room_for_one_upload_is_enough() -> None:
     store.release()
 
 
+def an_erasure_that_may_have_undone_another_fails() -> None:
+    """Its uploads still have the other topic's records."""
+    reset_bucket()
+    shared = {key for key, content in OBJECTS.items() if is_small_pack(key) and b"intimate" in content}
+    store.choose_fault = lambda method, key: HELD if method == "PUT" and is_small_pack(key) else None
+    with ThreadPoolExecutor() as pool:
+        erasure = pool.submit(broker.look, "erase", "cards", "--execute", "--parallel", "64", code=1)
+        try:
+            wait_for(lambda: shared <= {request.key for request in store.requests if request.fault == HELD}, "all uploads")
+            store.choose_fault = None
+            broker.look("erase", "notes", "--execute")
+        finally:
+            store.release()
+        assert "another erasure" in erasure.result().errors
+    broker.look("erase", "cards", "--execute")
+    assert not any(b"intimate" in content for content in store.objects.values())
+    check_erased()
+
+
 run(packs_are_rewritten_in_parallel, a_base_is_not_downloaded_for_each_round, a_refused_upload_fails_the_erasure_and_the_next_one_completes_it,
-    room_for_one_upload_is_enough)
+    room_for_one_upload_is_enough, an_erasure_that_may_have_undone_another_fails)
