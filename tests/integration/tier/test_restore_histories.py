@@ -267,8 +267,14 @@ def test_gaps_in_the_bucket_count_as_no_dead_letters():
     broker = BackedUpBroker("counted", FREQUENT, http=True).start()
     broker.keeps_gaps = True
     broker.cli("queues", "create", "mail")
+
+    def has_uploaded_closed_segments():
+        """A restore leaves only those in the bucket."""
+        return set(broker.segment_bases("mail.dead")[:-1]) <= {int(Path(path).name.split("-")[1]) for path in broker.objects("mail.dead")}
+
     for count in 1, 2, 3:
         broker.fill("mail.dead", 1)
+        wait_for(has_uploaded_closed_segments, "the uploads", 60)
         broker.wait_for_round()
         broker.come_back()
         assert count < 3 or broker.offset("mail.dead", EARLIEST_LOCAL) >= 2000000
