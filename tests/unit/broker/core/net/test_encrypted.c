@@ -320,6 +320,11 @@ static void the_rest_of_a_frame_in_small_records_is_awaited_briefly(void **state
     uint8_t *bytes = pattern_of(FRAME), prefix[4];
 
     (void)state;
+    /* Bytes that arrive with the end of the handshake are read from TLS's buffer, and start no wait. */
+    for (int i = 0; i < 2; i++) {
+        send_frame(&client, bytes, PIECE);
+        expect_pattern(&client, PIECE, false);
+    }
     low_water = highest_low_water = 0;
     store_be32(prefix, FRAME);
     send_all(&client, prefix, sizeof prefix);
