@@ -324,7 +324,8 @@ static enum pst_status erase_from_queued_pack(void *arg, size_t number, struct s
         return PST_OK;
     pack = hashmap_get(erasure->packs, str_of_bytes(&id, sizeof id));
     if (pack != NULL) {
-        size_t taken = take_erasure_memory(erasure, &(size_t){2 * (size_t)pack->stored_bytes});
+        const size_t needed = 2 * (size_t)pack->stored_bytes;
+        size_t taken = take_erasure_memory(erasure, &needed);
 
         status = rewrite_pack(erasure, key, pack, error);
         return_erasure_memory(erasure, taken);

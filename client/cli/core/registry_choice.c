@@ -256,10 +256,11 @@ static bool find_cluster_of_registry(struct registry_search *search)
     search->client = search->cli->client;
     if ((search->client == NULL && pst_client_new(search->cli->config, &search->client, &error) != 0) ||
         ask_for_registry(search, -1, cli_connect_ms(search->cli), &search->reply, &error) != 0) {
+        if (error.code == KAFKA_UNSUPPORTED_VERSION)
+            error = (struct pst_error){0};
         if (search->client == NULL ||
             pst_client_trouble(search->client, &registry_choice.broker_failure) == 0)
-            registry_choice.broker_failure =
-                error.code == KAFKA_UNSUPPORTED_VERSION ? (struct pst_error){0} : error;
+            registry_choice.broker_failure = error;
         return false;
     }
     search->cluster = search->reply.message;

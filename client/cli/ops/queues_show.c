@@ -185,7 +185,7 @@ int queues_show_job(struct queues_command *command)
     const struct cli *cli = &command->cli;
     const char *id = cli->argc > 2 ? cli->argv[2] : NULL;
     struct job_printing printing = {command};
-    struct letter_position at;
+    struct letter_position at = {0};
     const struct job_question query = {
         .id = str_of(id), .at = id == NULL ? &at : NULL, .show = print_found_job};
     bool has_more = false;
@@ -212,7 +212,7 @@ int queues_peek(void *arg)
     struct queues_command *command = arg;
     const struct cli *cli = &command->cli;
     struct job_printing printing = {command};
-    struct letter_position after;
+    struct letter_position after = {0};
     const struct job_question query = {.after = command->after != NULL ? &after : NULL,
                                        .show = add_waiting_job_row};
     bool has_more = false;
