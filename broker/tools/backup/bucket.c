@@ -34,9 +34,10 @@ static const char usage[] =
     "erase destroys the records of all deleted topics and queues of that name at once, in\n"
     "every round.  The bucket learns of a deletion only with the next round, for which erase waits up to\n"
     "15 seconds.  With --wait, it waits as long as that takes.\n"
-    "\n" STORE_KEYS_HELP;
+    "\n" STORE_FILE_HELP;
 
 static const char examples[] = "  penstock bucket describe file:///mnt/backup\n"
+                               "  penstock bucket describe -c /etc/penstock/penstock.properties\n"
                                "  penstock bucket describe --rounds --at -2h file:///mnt/backup\n"
                                "  penstock bucket verify -q file:///mnt/backup orders\n"
                                "  penstock bucket forget file:///mnt/backup 5f0c2a9e41d7b863-12 --execute\n"
@@ -334,10 +335,13 @@ int cli_bucket(int argc, char **argv)
     int code = cli_read(&command.cli, &syntax, argc, argv, &command);
 
     if (code == CLI_OK)
+        code = store_flags_read_file(&command.cli, &command.flags, 1);
+    if (code == CLI_OK)
         code = cli_run_verb(&command.cli, &command);
     bucket_histories_free(&command.histories);
     decided_txns_free(&command.decided);
     bucket_close(&command.bucket);
+    store_flags_free(&command.flags);
     cli_end(&command.cli);
     return code;
 }

@@ -26,6 +26,7 @@
 
 static const char usage[] =
     "usage: penstock restore [OPTION]... URL DIRECTORY\n"
+    "       penstock restore [OPTION]... -c FILE DIRECTORY\n"
     "\n"
     "Makes an empty directory the data directory of a single node, from the backup that a broker or a\n"
     "cluster with penstock.tier.backup=true has made.  URL is its penstock.tier.url: s3://BUCKET/PREFIX\n"
@@ -37,11 +38,12 @@ static const char usage[] =
     "keeps what it has downloaded.  It changes nothing and exits with 1 if the directory is not empty, or\n"
     "if objects are missing or a first backup is unfinished.  The command penstock undelete brings\n"
     "one topic back into a running broker.\n"
-    "\n" STORE_KEYS_HELP;
+    "\n" STORE_FILE_HELP;
 
 static const char examples[] =
     "  penstock restore --dry-run file:///mnt/backup /srv/restored\n"
     "  penstock restore file:///mnt/backup /srv/restored\n"
+    "  penstock restore -c /etc/penstock/penstock.properties /var/lib/penstock\n"
     "  penstock restore --rehearse file:///mnt/backup /srv/trial\n"
     "  penstock restore --at -2h --topic orders --download file:///mnt/backup /srv/orders\n";
 
@@ -502,7 +504,7 @@ static int run_restore(struct restore *restore)
     int code;
 
     if (restore->cli.argc != 2)
-        return cli_usage(&restore->cli, "expected the bucket's URL and an empty directory");
+        return cli_usage(&restore->cli, "expected the bucket's URL or -c FILE, and an empty directory");
     if (restore->files.founds_cluster && restore->files.is_rehearsal)
         return cli_usage(&restore->cli,
                          "--rehearse and --topic need a single node, because a cluster's other "
@@ -545,6 +547,8 @@ int cli_restore(int argc, char **argv)
     buf_init(&restore.topics, INT32_MAX);
     code = cli_read(&restore.cli, &syntax, argc, argv, &restore);
     if (code == CLI_OK)
+        code = store_flags_read_file(&restore.cli, &restore.flags, 0);
+    if (code == CLI_OK)
         code = run_restore(&restore);
     bucket_histories_free(&restore.histories);
     decided_txns_free(&restore.decided);
@@ -552,6 +556,7 @@ int cli_restore(int argc, char **argv)
     buf_free(&restore.topics);
     restore_dir_close(&restore.dir);
     ownership_end(&restore.ownership);
+    store_flags_free(&restore.flags);
     cli_end(&restore.cli);
     return code;
 }

@@ -1,6 +1,93 @@
 #include "broker/tools/backup/store_flags.h"
 
+#include "broker/core/options/options.h"
+#include "broker/services/tier/store_options.h"
 #include "common/os/when.h"
+#include "common/text/severity.h"
+
+#include <stdlib.h>
+
+#define MESSAGES_BYTES_MAX (1u << 20)
+
+/* ---- the broker's settings file ---- */
+
+static bool load_broker_options(const struct cli *cli, struct store_flags *flags)
+{
+    enum pst_status status;
+    struct str rest, line;
+    struct buf messages;
+
+    buf_init(&messages, MESSAGES_BYTES_MAX);
+    flags->options = calloc(1, sizeof *flags->options);
+    status = flags->options == NULL ? PST_NOMEM : options_init(flags->options);
+    if (status == PST_OK)
+        status = options_load(flags->options, flags->file, &messages);
+    if (status == PST_NOMEM)
+        cli_error(cli, "%s", pst_status_text(status));
+    for (rest = buf_view(&messages); str_next_part(&rest, '\n', &line);)
+        if (str_take_prefix(&line, SEVERITY_ERROR) ||
+            (str_starts_with(line, SEVERITY_WARNING) && !cli->quiet))
+            cli_error(cli, "%.*s", STR_FORMAT(line));
+    buf_free(&messages);
+    return status == PST_OK;
+}
+
+/* The error quotes neither value, because a mistaken URL may contain a password. */
+static bool take_store_option(const struct cli *cli, const struct store_flags *flags, const char *argument,
+                              const char *key, const char *option, const char **value)
+{
+    if (option[0] == '\0')
+        return true;
+    if (*value != NULL && strcmp(*value, option) != 0) {
+        cli_error(cli, "%s differs from %s in %s; leave out %s or -c", argument, key, flags->file, argument);
+        return false;
+    }
+    *value = option;
+    return true;
+}
+
+int store_flags_read_file(struct cli *cli, struct store_flags *flags, int url_index)
+{
+    struct store_settings *to = &flags->settings, from;
+    bool has_url;
+
+    if (flags->file == NULL || cli->argc < url_index)
+        return CLI_OK;
+    if (!load_broker_options(cli, flags))
+        return CLI_FAILED;
+    from = store_settings_of(flags->options);
+    if (from.url[0] == '\0')
+        return cli_usage(cli, "%s does not set penstock.tier.url; give the bucket's URL instead of -c",
+                         flags->file);
+    has_url = cli->argc > url_index && strstr(cli->argv[url_index], "://") != NULL;
+    to->url = has_url ? cli->argv[url_index] : NULL;
+    if (!take_store_option(cli, flags, "the URL", "penstock.tier.url", from.url, &to->url) ||
+        !take_store_option(cli, flags, "--endpoint", "penstock.tier.endpoint", from.endpoint,
+                           &to->endpoint) ||
+        !take_store_option(cli, flags, "--region", "penstock.tier.region", from.region, &to->region) ||
+        !take_store_option(cli, flags, "--ca-file", "penstock.tier.ca.file", from.ca_file, &to->ca_file))
+        return CLI_USAGE;
+    to->access_key_id = from.access_key_id;
+    to->secret_access_key = from.secret_access_key;
+    to->asks_instance_metadata |= from.asks_instance_metadata;
+    to->timeout_ms = from.timeout_ms;
+    if (!has_url) { /* argv has room, because -c came from it */
+        char **place = cli->argv + url_index;
+
+        memmove(place + 1, place, (size_t)(cli->argc++ - url_index) * sizeof *place);
+        *place = flags->options->tier_url;
+    }
+    return CLI_OK;
+}
+
+void store_flags_free(struct store_flags *flags)
+{
+    if (flags->options != NULL)
+        options_free(flags->options);
+    free(flags->options);
+}
+
+/* ---- the store ---- */
 
 static void report_store_delay(const void *context, const struct store_error *error)
 {

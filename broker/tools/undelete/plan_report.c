@@ -8,7 +8,8 @@
 static void explain_stranded_keys(const struct topic_import *import)
 {
     char old_id[UUID_TEXT_LENGTH + 1], new_id[UUID_TEXT_LENGTH + 1];
-    const char *name = import->name, *url = import->cli->argv[0];
+    const char *name = import->name, *file = import->sources->flags.file;
+    const char *flag = file != NULL ? "-c " : "", *bucket = file != NULL ? file : import->cli->argv[0];
 
     uuid_format(&import->sources->topic->id, old_id);
     uuid_format(&import->live.id, new_id);
@@ -18,10 +19,11 @@ static void explain_stranded_keys(const struct topic_import *import)
               "with their partitioner (-X partitioner=NAME):",
               name, import->sources->topic->partition_count, import->live.partition_count);
     cli_printf(stderr, "  penstock topics delete %s\n", name);
-    cli_printf(stderr, "  penstock undelete --id %s --as %s-newer %s %s\n", new_id, name, url, name);
-    cli_printf(stderr, "  penstock undelete %s %s --as %s %s %s\n",
+    cli_printf(stderr, "  penstock undelete --id %s --as %s-newer %s%s %s\n", new_id, name, flag, bucket,
+               name);
+    cli_printf(stderr, "  penstock undelete %s %s --as %s %s%s %s\n",
                import->sources->flags.at != NULL ? "--at" : "--id",
-               import->sources->flags.at != NULL ? import->sources->flags.at : old_id, name, url,
+               import->sources->flags.at != NULL ? import->sources->flags.at : old_id, name, flag, bucket,
                import->sources->topic->name);
     cli_printf(stderr, "  penstock consume %s-newer -o beginning -e -J | penstock produce -J -t %s -p any\n",
                name, name);

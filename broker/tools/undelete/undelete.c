@@ -17,6 +17,7 @@
 
 static const char usage[] =
     "usage: penstock undelete [OPTION]... URL TOPIC\n"
+    "       penstock undelete [OPTION]... -c FILE TOPIC\n"
     "\n"
     "Brings a deleted topic or queue back from the backup into a running broker or cluster.\n"
     "URL is the brokers' penstock.tier.url.  With --at and --as, it copies an earlier state of any topic.\n"
@@ -28,9 +29,10 @@ static const char usage[] =
     "The committed records get their old offsets, and each group continues where it was.  The topic gets\n"
     "its old settings, except for those that the command prints.  A queue gets its unfinished, delayed and\n"
     "dead jobs.  If the command is interrupted, run it again.  --dry-run prints the plan.\n"
-    "\n" STORE_KEYS_HELP;
+    "\n" STORE_FILE_HELP;
 
 static const char examples[] = "  penstock undelete file:///mnt/backup orders\n"
+                               "  penstock undelete -c /etc/penstock/penstock.properties orders\n"
                                "  penstock undelete --merge file:///mnt/backup orders\n"
                                "  penstock undelete --at -2h --as orders-earlier file:///mnt/backup orders\n";
 
@@ -516,7 +518,7 @@ static int run_undelete(struct undelete *command)
     int code;
 
     if (cli->argc != 2)
-        return cli_usage(cli, "expected the bucket's URL and a topic");
+        return cli_usage(cli, "expected the bucket's URL or -c FILE, and a topic");
     if (command->new_name == NULL)
         command->new_name = cli->argv[1];
     if (metadata_name_is_internal(str_of(cli->argv[1])) ||
@@ -553,6 +555,8 @@ int cli_undelete(int argc, char **argv)
     int code = cli_read(&command.cli, &syntax, argc, argv, &command);
 
     if (code == CLI_OK)
+        code = store_flags_read_file(&command.cli, &command.flags, 0);
+    if (code == CLI_OK)
         code = run_undelete(&command);
     for (size_t i = 0; i < command.import_count; i++)
         for (size_t k = 0; k < IMPORT_SOURCES_MAX; k++) {
@@ -562,6 +566,7 @@ int cli_undelete(int argc, char **argv)
     free(command.imports);
     pst_result_free(command.cluster);
     arena_free(command.arena);
+    store_flags_free(&command.flags);
     cli_end(&command.cli);
     return code;
 }
