@@ -18,6 +18,7 @@ struct sync_call {
     pthread_mutex_t lock;
     pthread_cond_t ended;
     bool settled;
+    bool was_early; /* it was not sent, because the first Metadata response has not come */
     _Atomic unsigned holders;
 
     pst_err_t code;
@@ -104,6 +105,7 @@ static void deliver_sync(struct mail *mail)
     struct channel *channel = node == NULL ? NULL : cluster_channel(cluster, node, CHANNEL_CONTROL);
 
     if (channel == NULL) {
+        sync->was_early = node == NULL && cluster->response_count == 0;
         cluster_refresh(cluster);
         settle_sync(sync, PST_ERR_TRANSPORT, "the broker is not known yet");
         drop_sync(sync);
@@ -173,7 +175,7 @@ void reply_free(struct reply *reply)
 }
 
 static pst_err_t send_once(struct pst_client *client, const struct client_call *call, struct reply *ret,
-                           struct pst_error *error)
+                           bool *ret_was_early, struct pst_error *error)
 {
     struct sync_call *sync = new_sync(client, call);
     pst_err_t code;
@@ -185,6 +187,7 @@ static pst_err_t send_once(struct pst_client *client, const struct client_call *
     while (!sync->settled) /* the channel enforces the deadline */
         pthread_cond_wait(&sync->ended, &sync->lock);
     pthread_mutex_unlock(&sync->lock);
+    *ret_was_early = sync->was_early;
     code = sync->code == PST_ERR_NONE ? decode_reply(sync, call, ret, error)
                                       : error_set(error, sync->code, "%s", sync->text);
     drop_sync(sync);
@@ -202,8 +205,9 @@ int64_t call_deadline_us(const struct pst_client *client, int64_t timeout_ms)
     return timeout_ms > (INT64_MAX - now_us) / 1000 ? INT64_MAX : now_us + timeout_ms * 1000;
 }
 
-pst_err_t call_pause(struct pst_client *client, unsigned attempt, int64_t deadline_us, const char *what,
-                     struct pst_error *error)
+/* With `awaits_brokers`, there is no pause if the first Metadata response has already come. */
+static pst_err_t pause_call(struct pst_client *client, unsigned attempt, int64_t deadline_us,
+                            bool awaits_brokers, const char *what, struct pst_error *error)
 {
     struct cluster *cluster = &client->cluster;
     int64_t now_us = client_now_us(client);
@@ -213,7 +217,7 @@ pst_err_t call_pause(struct pst_client *client, unsigned attempt, int64_t deadli
 
     pthread_mutex_lock(&cluster->lock);
     memcpy(last_error, cluster->last_error, sizeof last_error);
-    if (now_us < deadline_us) {
+    if (now_us < deadline_us && !(awaits_brokers && cluster->response_count > 0)) {
         until_us = now_us + config_backoff_us(client->config, attempt);
         monotonic_cond_wait(&cluster->changed, &cluster->lock,
                             until_us < deadline_us ? until_us : deadline_us);
@@ -229,6 +233,12 @@ pst_err_t call_pause(struct pst_client *client, unsigned attempt, int64_t deadli
     return error_set(error, PST_ERR_TIMED_OUT, "timed out: %.80s; last error: %s", what, last_error);
 }
 
+pst_err_t call_pause(struct pst_client *client, unsigned attempt, int64_t deadline_us, const char *what,
+                     struct pst_error *error)
+{
+    return pause_call(client, attempt, deadline_us, false, what, error);
+}
+
 pst_err_t call_send(struct pst_client *client, const struct client_call *call, struct reply *ret,
                     struct pst_error *error)
 {
@@ -238,16 +248,19 @@ pst_err_t call_send(struct pst_client *client, const struct client_call *call, s
     if (code != PST_ERR_NONE)
         return code;
     for (unsigned attempt = 0;; attempt++) {
-        code = send_once(client, call, ret, &why);
+        bool was_early = false;
+
+        code = send_once(client, call, ret, &was_early, &why);
         if (code == PST_ERR_NONE)
             return code;
         if (code != PST_ERR_TRANSPORT && code != PST_ERR_TIMED_OUT)
             return error_set(error, code, "%s", why.text);
-        cluster_refresh(&client->cluster);
-        code = call_pause(client, attempt, call->deadline_us, why.text, error);
+        if (!was_early)
+            cluster_refresh(&client->cluster);
+        code = pause_call(client, attempt, call->deadline_us, was_early, why.text, error);
         if (code != PST_ERR_NONE)
             return code;
-        if (call->is_sent_once)
+        if (call->is_sent_once && !was_early)
             return error_set(error, PST_ERR_TRANSPORT, "%s", why.text);
     }
 }

@@ -410,6 +410,19 @@ static void apply_broker(struct cluster *cluster, const struct metadata_response
             channel_move(node->channels[use], host, node->port);
 }
 
+struct node *cluster_learn_node(struct cluster *cluster, int32_t id, struct str host, int32_t port)
+{
+    if (cluster_node(cluster, id) == NULL) {
+        const struct metadata_response_broker broker = {.node_id = id, .host = host, .port = port};
+
+        pthread_mutex_lock(&cluster->lock);
+        apply_broker(cluster, &broker);
+        pthread_mutex_unlock(&cluster->lock);
+        cluster_refresh(cluster);
+    }
+    return cluster_node(cluster, id);
+}
+
 static void apply_partition_metadata(struct topic *topic, const struct metadata_response_partition *from)
 {
     struct leader *leader;
@@ -851,6 +864,7 @@ pst_err_t cluster_cache_open(struct cluster *cluster, struct pst_error *error)
     timer_init(&cluster->slow_bootstrap, on_slow_bootstrap);
     cluster->wake.deliver = deliver_cluster_wake;
     cluster->controller_id = -1;
+    cluster->last_request_us = INT64_MIN; /* the first request waits for no backoff */
     cluster->all_at_us = cluster->poll_at_us = INT64_MAX;
     cluster->env.on_error = on_connection_error;
     cluster->env.on_up = note_up;

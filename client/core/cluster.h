@@ -127,6 +127,9 @@ pst_err_t cluster_refusal(struct cluster *cluster, struct pst_error *error);
 
 /* Reactor's thread.  Returns NULL if the broker is not known (yet). */
 struct node *cluster_node(const struct cluster *cluster, int32_t id);
+/* Reactor's thread.  Like cluster_node, but adds an unknown broker with the address that a response other
+ * than Metadata has given.  Returns NULL if that is invalid, or if memory runs out. */
+struct node *cluster_learn_node(struct cluster *cluster, int32_t id, struct str host, int32_t port);
 /* Reactor's thread.  Returns a node for a request that any broker can handle, preferring a connected one. */
 struct node *cluster_any_node(struct cluster *cluster);
 /* Reactor's thread.  Returns NULL if memory runs out. */

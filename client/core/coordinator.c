@@ -51,22 +51,24 @@ static void on_find_coordinator_response(struct request *request, pst_err_t code
 {
     struct coordinator *coordinator = sought_coordinator(request);
     const struct find_coordinator_response *response = message;
-    int32_t id = -1;
+    struct find_coordinator_response_coordinator found = {.error_code = KAFKA_NONE};
 
     coordinator->seeking = false;
     if (code == PST_ERR_NONE && request->exchange.version < 4) {
         code = response->error_code;
-        id = response->node_id;
+        found.node_id = response->node_id;
+        found.host = response->host;
+        found.port = response->port;
+    } else if (code == PST_ERR_NONE && response->coordinators_count == 1) {
+        found = response->coordinators[0];
+        code = found.error_code;
     } else if (code == PST_ERR_NONE) {
-        code =
-            response->coordinators_count == 1 ? response->coordinators[0].error_code : PST_ERR_BAD_RESPONSE;
-        id = code == PST_ERR_NONE ? response->coordinators[0].node_id : -1;
+        code = PST_ERR_BAD_RESPONSE;
     }
     if (code == PST_ERR_NONE) {
-        coordinator->node = cluster_node(&coordinator->client->cluster, id);
+        coordinator->node =
+            cluster_learn_node(&coordinator->client->cluster, found.node_id, found.host, found.port);
         coordinator->failures = 0;
-        if (coordinator->node == NULL)
-            cluster_refresh(&coordinator->client->cluster);
     }
     if (coordinator->node == NULL)
         seek_later(coordinator);
