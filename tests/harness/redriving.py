@@ -9,7 +9,7 @@ import threading
 from tests.harness.batches import Sent
 from tests.harness.penstock import BUILD
 
-PRODUCE, FETCH, OFFSET_COMMIT = 0, 1, 8
+PRODUCE, FETCH, OFFSET_COMMIT, OFFSET_FETCH = 0, 1, 8, 9
 
 
 def dead_letter(topic: str, offset: int, value: bytes | None = None, partition: int = 0, group: str = "workers") -> Sent:

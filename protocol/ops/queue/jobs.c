@@ -42,7 +42,9 @@ struct job_search {
     struct arena *backlog_arena;
     leader_answer backlog;
     struct redrive_progress progress; /* of the last dead letter's partition */
-    int64_t trace_end_us;             /* 0: no trace has begun */
+    int32_t progress_partition;
+    bool has_progress;
+    int64_t trace_end_us; /* 0: no trace has begun */
     bool is_cut;
     size_t count;
     struct found_job found[JOBS_OF_ID_MAX + 1]; /* the newest first */
@@ -330,6 +332,15 @@ static bool keep_job_reason(struct job_search *search, struct str *reason)
     return reason->at != NULL || redrive_out_of_memory(&search->client);
 }
 
+static bool load_letter_progress(struct job_search *search, int32_t partition)
+{
+    if (!search->has_progress || search->progress_partition != partition)
+        search->has_progress =
+            progress_load(&search->client, &search->topics[QUEUE_DEAD], partition, &search->progress);
+    search->progress_partition = partition;
+    return search->has_progress;
+}
+
 static bool is_letter_dealt_with(const struct redrive_progress *progress, struct str queue, int64_t offset)
 {
     return offset < progress_position(progress, progress_key_of(queue)) ||
@@ -362,7 +373,7 @@ static bool collect_dead_letter(struct job_search *search, struct found_job *fou
     job->reason = letter.message;
     job->worker_reason = letter.reason;
     if (!keep_job_reason(search, &job->reason) || !keep_job_reason(search, &job->worker_reason) ||
-        !progress_load(&search->client, &search->topics[QUEUE_DEAD], job->at.partition, progress))
+        !load_letter_progress(search, job->at.partition))
         return false;
     job->state = JOB_DEAD;
     if (is_letter_dealt_with(progress, queue, job->at.offset)) {

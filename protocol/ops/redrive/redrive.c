@@ -11,8 +11,7 @@
 #include <stdlib.h>
 
 #define BATCH_BYTES        (256u << 10)
-#define BATCH_RECORDS      100 /* a share group may give a whole batch to one member */
-#define BATCHES_PER_SECOND 10  /* under a rate limit */
+#define BATCHES_PER_SECOND 10 /* under a rate limit */
 #define FETCH_BYTES        (1 << 20)
 
 /* A function that returns false ends the run: with a failure, or with has_more in the result. */
@@ -29,6 +28,7 @@ struct redrive {
 
     int32_t partition; /* of the source */
     struct redrive_progress progress;
+    bool has_unstored_progress; /* the next commit takes it along, which saves the brokers a sync */
 
     struct record_batch_builder *builder;
     struct memory_claim claim; /* for the builder's first record, which may be large */
@@ -39,14 +39,26 @@ struct redrive {
 
 static bool store_redrive_progress(struct redrive *run)
 {
+    run->has_unstored_progress = false;
     return progress_store(&run->client, run->source.name, run->partition, &run->progress);
 }
 
-static bool end_pending_batch(struct redrive *run, bool is_dealt_with)
+static bool flush_redrive_progress(struct redrive *run)
+{
+    return !run->has_unstored_progress || store_redrive_progress(run);
+}
+
+static void clear_pending_batch(struct redrive *run, bool is_dealt_with)
 {
     if (is_dealt_with)
         progress_advance(&run->progress, run->progress.pending.group, run->progress.pending.end);
     run->progress.pending = (struct pending_batch){0};
+    run->has_unstored_progress = true;
+}
+
+static bool end_pending_batch(struct redrive *run, bool is_dealt_with)
+{
+    clear_pending_batch(run, is_dealt_with);
     return store_redrive_progress(run);
 }
 
@@ -136,7 +148,8 @@ static bool fill_redriven_batch(struct redrive *run, struct redrive_item item, s
         return false;
     while ((status = add_redriven_record(run, &item)) == PST_OK) {
         ret->end = item.offset + 1;
-        if (record_batch_builder_count(run->builder) >= records_allowed_in_batch(run))
+        if (record_batch_builder_count(run->builder) >= records_allowed_in_batch(run) ||
+            redrive_now_us(&run->client) > run->deadline_us) /* each original may take a request */
             break;
         status = selection_peek(&run->selection, &item);
         if (status != PST_OK || item.state != REDRIVE_READY || run->selection.group != run->group ||
@@ -238,7 +251,9 @@ static bool await_redrive_rate(struct redrive *run, int32_t count)
 
     if (run->options->rate > 0)
         run->next_batch_us = due_us + count * INT64_C(1000000) / run->options->rate;
-    return progress_group_wait(&run->client, due_us - now_us);
+    if (due_us > now_us && !flush_redrive_progress(run))
+        return false;
+    return progress_group_wait(&run->client, max_i64(due_us - redrive_now_us(&run->client), 0));
 }
 
 static bool send_redriven_batch(struct redrive *run, const struct redrive_item *first)
@@ -261,7 +276,8 @@ static bool send_redriven_batch(struct redrive *run, const struct redrive_item *
         run->needs_compression = false;
         run->next_batch_us =
             max_i64(run->next_batch_us, redrive_now_us(&run->client) + outcome.throttle_ms * INT64_C(1000));
-        return end_pending_batch(run, true);
+        clear_pending_batch(run, true);
+        return true;
     }
     if (!outcome.is_refused || outcome.was_retried) /* the next run finds out whether it has arrived */
         return fail_to_send_back(run, &batch, outcome.error);
@@ -368,7 +384,8 @@ static bool redrive_selection(struct redrive *run, int64_t end)
         return false;
     progress_advance(&run->progress, run->group,
                      run->selection.is_between_runs ? run->selection.former_end : end);
-    return store_redrive_progress(run);
+    run->has_unstored_progress = true;
+    return true;
 }
 
 static bool redrive_chosen_run(struct redrive *run, int64_t first, int64_t end)
@@ -493,6 +510,18 @@ static bool rehearse_filter(struct redrive *run)
            refuse_redrive_plan(run, "has other dead letters that the condition leaves out");
 }
 
+/* If a run ends early, this stores what it has done. An earlier failure remains the one that is reported. */
+static void store_last_progress(struct redrive *run)
+{
+    const struct redrive_result before = *run->result;
+
+    if (flush_redrive_progress(run))
+        return;
+    if (!before.has_more)
+        *run->result = before;
+    run->result->has_more = false;
+}
+
 /* Takes all ends first, so that a record that fails again during the run is not sent again. */
 static bool redrive_partitions(struct redrive *run)
 {
@@ -517,8 +546,10 @@ static bool redrive_partitions(struct redrive *run)
         (!rehearse_filter(run) || !progress_group_join(&run->client, run->options->discards)))
         return false;
     for (run->partition = 0; run->partition < count; run->partition++) {
-        if (!redrive_partition(run, ranges[run->partition].end))
+        if (!redrive_partition(run, ranges[run->partition].end) || !flush_redrive_progress(run)) {
+            store_last_progress(run);
             return false;
+        }
     }
     return true;
 }
@@ -554,7 +585,7 @@ bool redrive_run(const struct redrive_host *host, const struct redrive_options *
     struct redrive run = {.options = options,
                           .result = ret,
                           .client = {.host = host, .result = ret},
-                          .batch_records_max = BATCH_RECORDS};
+                          .batch_records_max = INT32_MAX};
     bool is_complete;
 
     *ret = (struct redrive_result){0};

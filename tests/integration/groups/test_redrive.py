@@ -15,7 +15,8 @@ from tests.harness.share_client import SETTINGS
 from tests.harness.teams import TeamBroker, grant
 
 QUICK = [*SETTINGS, "offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0"]
-JOBS = [b"%d" % i for i in range(250)]  # three batches
+JOBS = [b"%2600d" % i for i in range(250)]  # a batch has room for 100
+SMALL_JOBS = [b"%d" % i for i in range(250)]
 
 
 def fill(topic: str, jobs: list[bytes] = JOBS, settings: dict[str, str] | None = None) -> None:
@@ -103,7 +104,7 @@ def large_records_go_back() -> None:
     redrive("large")
     assert arrived("large", 2) == jobs
 
-    jobs = [*JOBS, bytes(5000), os.urandom(5000), b"last"]
+    jobs = [*SMALL_JOBS, bytes(5000), os.urandom(5000), b"last"]
     fill("narrow", jobs, {"max.message.bytes": "500"})
     assert "cannot send offset 251 of dlq.narrow 0" in redrive("narrow", status=1) and arrived("narrow") == jobs[:251]
     alter(client, TOPIC, "narrow", {"max.message.bytes": None})
@@ -111,8 +112,31 @@ def large_records_go_back() -> None:
     assert arrived("narrow") == jobs
 
 
+def commits_of(*words: str) -> int:
+    proxy.api_key, proxy.left = OFFSET_COMMIT, 0  # only counts
+    broker.cli(*words)
+    return -proxy.left
+
+
+def a_batch_takes_one_commit_and_a_partition_one_more() -> None:
+    fill("three")
+    assert commits_of("redrive", "dlq.three", "three") == 4
+    fill("one", SMALL_JOBS * 4)
+    assert commits_of("redrive", "dlq.one", "one") == 2 and arrived("one") == SMALL_JOBS * 4
+
+
+def a_run_that_is_stopped_confirms_its_last_batch() -> None:
+    fill("stopped")
+    process, release = proxy.hold(PRODUCE, 1, "stopped")
+    process.terminate()
+    release.set()
+    assert "sent 100" in output_of(process, 1)
+    delete_records("stopped", 100)  # an unconfirmed batch would now be in doubt
+    assert "sent 150" in redrive("stopped") and arrived("stopped", 100) == JOBS[100:]
+
+
 def a_kill_at_any_request_repeats_and_loses_nothing() -> None:
-    points = {"killed-%d-%d" % (key, number): (key, number) for key, count in ((PRODUCE, 3), (OFFSET_COMMIT, 7)) for number in range(1, count + 1)}
+    points = {"killed-%d-%d" % (key, number): (key, number) for key, count in ((PRODUCE, 3), (OFFSET_COMMIT, 4)) for number in range(1, count + 1)}
     for topic, point in points.items():
         fill(topic)
         proxy.kill_at(*point, topic)
@@ -158,7 +182,7 @@ def a_refused_retry_does_not_repeat_a_batch_that_has_arrived() -> None:
     proxy.left, proxy.loses_response = 1, True
     release.set()
     release = proxy.held.get(timeout=120)
-    alter(broker.client(), TOPIC, "retried", {"max.message.bytes": "500"})
+    alter(broker.client(), TOPIC, "retried", {"max.message.bytes": "5000"})
     release.set()
     process.communicate(timeout=180)
     redrive("retried")
@@ -231,7 +255,7 @@ def a_year_later_nothing_is_sent_again() -> None:
     for group in ("penstock-redrive:dlq.old:old", "ordinary"):  # as an earlier release commits
         assert groups.commit(group, {("dlq.old", 0): 200}) == 0
     redrive("own", "-G", "mine")
-    proxy.kill_at(OFFSET_COMMIT, 4, "arrived")
+    proxy.kill_at(OFFSET_COMMIT, 3, "arrived")
     proxy.kill_at(PRODUCE, 2, "unsent")
     broker.shift_clock(365 * 24 * HOUR)
     wait_for(lambda: groups.committed("ordinary") == {}, "ordinary offsets to expire", 60)
@@ -265,7 +289,7 @@ def the_api_needs_each_permission() -> None:
 
 
 def a_quota_does_not_hold_a_request_beyond_its_time() -> None:
-    fill("limited", [bytes(2400)] * 101)
+    fill("limited", JOBS[:101])
     admin = broker.client()
     grant(admin, "alice", "READ Topic dlq.limited", "READ Group penstock-redrive:dlq.limited:limited", "WRITE Topic limited")
     quota = {"entity": [{"entityType": "user", "entityName": "alice"}], "ops": [{"key": "producer_byte_rate", "value": 1000.0}]}
@@ -287,6 +311,7 @@ broker = RelayBroker("data", [*QUICK, "advertised.listeners=PLAINTEXT://127.0.0.
 proxy.target = broker.port
 run(a_dry_run_lists_and_changes_nothing, the_count_and_the_rate_limit_a_run, a_group_in_use_cannot_store_the_progress,
     a_reset_sends_again_and_too_many_groups_are_refused, an_original_that_is_newer_than_an_old_dead_letter_is_not_sent, large_records_go_back,
+    a_batch_takes_one_commit_and_a_partition_one_more, a_run_that_is_stopped_confirms_its_last_batch,
     a_kill_at_any_request_repeats_and_loses_nothing, a_run_that_was_taken_over_adds_nothing, a_failed_write_repeats_and_loses_nothing,
     a_refused_retry_does_not_repeat_a_batch_that_has_arrived, the_progress_of_a_deleted_dead_letter_topic_hides_no_new_letters,
     an_original_past_the_ttl_can_still_go_back, deleted_originals_do_not_take_a_request_each, the_command_compresses_as_it_is_told,

@@ -144,7 +144,7 @@ def any_sequence_of_filters_sends_each_once() -> None:
 
 def a_kill_at_any_request_repeats_and_hides_nothing() -> None:
     matching, others = [n for n in range(7) if n % 3 != 2], [2, 5]
-    for api_key, number in itertools.chain(((PRODUCE, n) for n in (1, 2, 3)), ((OFFSET_COMMIT, n) for n in range(1, 7))):
+    for api_key, number in itertools.chain(((PRODUCE, n) for n in (1, 2, 3)), ((OFFSET_COMMIT, n) for n in range(1, 5))):
         name = "killed-%d-%d" % (api_key, number)
         numbered(name, 7)
         proxy.kill_at(api_key, number, name, "--where", "third != 2")
@@ -158,7 +158,7 @@ def a_kill_at_any_request_repeats_and_hides_nothing() -> None:
 
 def scattered_matches_are_sent_once() -> None:
     numbered("many", 3 * 140)
-    proxy.kill_at(OFFSET_COMMIT, 2 * 135, "many", "--where", "third = 1")
+    proxy.kill_at(OFFSET_COMMIT, 136, "many", "--where", "third = 1")
     for _ in range(2):
         output_of(start_redrive(proxy.port, "many", "--where", "third = 1"))
         assert sent_back("many") == list(range(1, 420, 3))
