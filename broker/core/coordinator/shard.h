@@ -40,6 +40,7 @@ struct txn_marker;
 struct shard_kind {
     const char *topic;
     const char *name; /* for thread names and diagnostics */
+    bool is_paced;    /* as in struct log_append */
     /* Creates shard->state. After PST_NOMEM nothing is left to free. */
     enum pst_status (*open)(struct shard *shard);
     /* Frees shard->state, and fails the requests that wait in it with `error`. */

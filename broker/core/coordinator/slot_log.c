@@ -53,6 +53,7 @@ static enum kafka_error append_to_slot(struct slot *slot, struct shard *shard, s
                              slot->partition, &partition) != PST_OK)
         return KAFKA_NOT_COORDINATOR;
     append->origin = APPEND_FROM_COORDINATOR;
+    append->is_paced = coordinator->settings.kind->is_paced;
     append->leader_epoch = shard->leader_epoch;
     partition_append_across_move(partition, append);
     if (append->outcome == APPEND_NO_SPACE && shard->frees_space) {

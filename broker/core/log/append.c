@@ -263,7 +263,8 @@ static void publish_batch(struct log *log, struct segment *segment, const struct
     atomic_store_explicit(&segment->size_bytes, position + batch->info.size_bytes, memory_order_release);
     atomic_store_explicit(&log->end_offset, batch->info.last_offset + 1, memory_order_release);
     if (awaits_sync)
-        journal_note_batch(log, batch->append != NULL && batch->append->origin == APPEND_FROM_CLIENT);
+        journal_note_batch(log, batch->append != NULL &&
+                                    (batch->append->origin == APPEND_FROM_CLIENT || batch->append->is_paced));
     pthread_mutex_unlock(&log->state_lock);
     atomic_fetch_add(&log->size_bytes, batch->info.size_bytes);
     log_mark_busy(log);

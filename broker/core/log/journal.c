@@ -127,13 +127,13 @@ bool journal_may_keep_thread(const struct journal *journal)
 
 bool journal_has_work(const struct journal *journal)
 {
-    return (!list_is_empty(&journal->queue) && (journal->has_ended_turn || journal->client_batches > 0)) ||
+    return (!list_is_empty(&journal->queue) && (journal->has_ended_turn || journal->paced_batches > 0)) ||
            (journal->is_due && !journal->is_stopped);
 }
 
 int64_t journal_wait_us(const struct journal *journal)
 {
-    return journal->has_own_batch ? 0 : round_pace_wait_us(&journal->pace, journal->client_batches);
+    return journal->has_urgent_batch ? 0 : round_pace_wait_us(&journal->pace, journal->paced_batches);
 }
 
 /* Starts the writer if it has work, or ends its wait if it has enough. */
@@ -194,14 +194,14 @@ void journal_member_init(struct journal_member *member)
         list_init(&member->uses[i].link);
 }
 
-void journal_note_batch(struct log *log, bool is_from_client)
+void journal_note_batch(struct log *log, bool is_paced)
 {
     if (!journal_takes(log))
         return;
-    if (is_from_client)
-        log_dir_journal(log->dir)->client_batches++;
+    if (is_paced)
+        log_dir_journal(log->dir)->paced_batches++;
     else
-        log_dir_journal(log->dir)->has_own_batch = true;
+        log_dir_journal(log->dir)->has_urgent_batch = true;
 }
 
 /* The requests that an event loop reads in one turn share a round, so the writer wakes after that turn. */

@@ -70,7 +70,7 @@ void journal_member_init(struct journal_member *member);
 bool journal_submit(struct log *log);
 /* These two tell a round that waits for more batches that they have come: the first for each published batch
  * that needs a sync, under state_lock, and the second for a waiter of a log that is being flushed already. */
-void journal_note_batch(struct log *log, bool is_from_client);
+void journal_note_batch(struct log *log, bool is_paced);
 void journal_note_waiter(struct log *log);
 /* Takes the log off the checkpoints' lists, after it has been flushed or deleted. A checkpoint may still have
  * a job of the log (log_job_started). */

@@ -38,7 +38,7 @@ struct journal {
     enum old_file_state old_state;
     int64_t due_us; /* monotonic; when the files are next switched or erased; 0: they hold no records */
     bool is_due;    /* that time has passed, and the writer has yet to act */
-    /* The turn that has queued a log is over. Until then, the broker's own batches start no round. */
+    /* The turn that has queued a log is over. Until then, urgent batches start no round. */
     bool has_ended_turn;
     enum writer_state writer_state;
     pthread_cond_t gathered; /* signalled when WRITER_GATHERING ends early */
@@ -62,8 +62,8 @@ struct journal {
     enum checkpoint_step { CHECKPOINT_BEGIN, CHECKPOINT_FLUSH_LOGS, CHECKPOINT_NOTE_LOGS } step;
 
     /* Since the last round began. No lock. */
-    _Atomic unsigned client_batches;
-    _Atomic bool has_own_batch; /* of a coordinator or a follower; their work would not grow with a wait */
+    _Atomic unsigned paced_batches; /* those of clients, and those with is_paced */
+    _Atomic bool has_urgent_batch;  /* any other; its writer's work would not grow with a wait */
 
     _Atomic uint64_t counts[JOURNAL_COUNTER_COUNT];
 };

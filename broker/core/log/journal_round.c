@@ -306,7 +306,7 @@ static void run_round(struct journal *journal, struct list *logs, bool is_stoppe
         }
     }
     is_durable = write_round(journal, logs);
-    outcome->late = journal->client_batches; /* before any answer can cause more */
+    outcome->late = journal->paced_batches; /* before any answer can cause more */
     outcome->sync_us = journal_now_us(journal) - began_us;
     mail_batch_begin(&mail); /* an event loop wakes once for all its producers and consumers */
     LIST_FOR_EACH (link, logs) {
@@ -337,7 +337,7 @@ static void gather_batches(struct journal *journal)
 /* Returns false once there is nothing more to do, and the job has ended. */
 static bool run_writer_step(struct journal *journal, bool may_wait)
 {
-    struct round_outcome outcome = {.at_first = journal->client_batches};
+    struct round_outcome outcome = {.at_first = journal->paced_batches};
     bool is_due, is_stopped, has_work;
     struct list logs;
 
@@ -346,8 +346,8 @@ static bool run_writer_step(struct journal *journal, bool may_wait)
     if (may_wait && !list_is_empty(&journal->queue))
         gather_batches(journal);
     list_move_all(&logs, &journal->queue);
-    outcome.taken = atomic_exchange(&journal->client_batches, 0);
-    journal->has_own_batch = false;
+    outcome.taken = atomic_exchange(&journal->paced_batches, 0);
+    journal->has_urgent_batch = false;
     journal->has_ended_turn = false;
     is_stopped = journal->is_stopped;
     is_due = journal->is_due && !is_stopped;

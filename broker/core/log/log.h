@@ -254,6 +254,7 @@ struct log_append {
      * client's batch may not open a transaction, because no marker would ever end it. */
     bool txn_verified;
     bool is_progress; /* a dead letter: it may use the disk's margin, as a coordinator's batch may */
+    bool is_paced;    /* a coordinator's batch: its round may wait for other writers, as a client's does */
     /* The value of log_txn_guard before the verification request. If a marker has arrived since, the batch
      * is refused with APPEND_INVALID_TXN_STATE instead of opening a transaction. 0 skips this check. */
     uint32_t txn_guard;

@@ -345,6 +345,8 @@ static void state_table_loaded(struct shard *shard)
 const struct shard_kind share_shard_kind = {
     .topic = SHARE_STATE_TOPIC,
     .name = "share",
+    /* Otherwise the senders and the workers of a queue would take turns at the syncs. */
+    .is_paced = true,
     .open = open_state_table,
     .close = close_state_table,
     .replay = state_table_replay,

@@ -239,6 +239,27 @@ static void a_round_waits_for_the_writers_of_the_last_one(void **state)
     assert_true(has_shared);
 }
 
+static int64_t wait_us_after_coordinator(bool is_paced)
+{
+    const struct batch_spec spec = {.count = 1, .value_bytes = 10, .timestamp_ms = FIXTURE_NOW_MS};
+    struct log_append append = {.origin = APPEND_FROM_COORDINATOR, .is_paced = is_paced};
+
+    append.bytes = batch_make(&spec, &append.size_bytes);
+    log_append(logs[0], &append, 1);
+    free(append.bytes);
+    assert_int_equal(append.outcome, APPEND_OK);
+    return journal_wait_us(log_dir_journal(dir));
+}
+
+static void a_coordinator_waits_for_other_writers_only_if_it_is_paced(void **state)
+{
+    (void)state;
+    open_logs(1);
+    log_dir_journal(dir)->pace = (struct round_pace){.sync_us = 400, .expected = 2, .credit = 1};
+    assert_int_equal(wait_us_after_coordinator(true), 200);
+    assert_int_equal(wait_us_after_coordinator(false), 0);
+}
+
 static void a_replay_brings_back_what_only_the_journal_has(void **state)
 {
     struct journal_findings found;
@@ -531,6 +552,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         JOURNAL_TEST(logs_of_one_turn_share_one_sync),
         JOURNAL_TEST(a_round_waits_for_the_writers_of_the_last_one),
+        JOURNAL_TEST(a_coordinator_waits_for_other_writers_only_if_it_is_paced),
         JOURNAL_TEST(on_a_saturated_disk_only_small_appends_are_written_twice),
         JOURNAL_TEST(a_replay_brings_back_what_only_the_journal_has),
         JOURNAL_TEST(a_large_append_syncs_its_own_segment),
