@@ -145,6 +145,7 @@ REGISTRY = below(
     *(row for path, body in (("/config", {"compatibility": "NONE"}), ("/mode", {"mode": "READONLY"})) for row in (
         Row("PUT %s/{a-value}" % path, CONFIGURES, body), Row("GET %s/{a-value}" % path, SEES), Row("DELETE %s/{a-value}" % path, CONFIGURES),
         Row("PUT " + path, "ALTER_CONFIGS Topic _schemas", body), Row("DELETE " + path, "ALTER_CONFIGS Topic _schemas"))),
+    Row("POST /batch", SEES, {"requests": [{"method": "GET", "path": "/subjects"}]}, hides='"a-value"'),
     Row("PUT /context-ids", "WRITE Topic _schemas", {"subject": ":.other:s", "id": 1}),
     Row("PUT /next-id", "WRITE Topic _schemas", {"nextId": 100}),
     Row("DELETE /subjects/{a-value}/versions/{2}", DELETES),

@@ -49,7 +49,7 @@ static enum pst_status start_schema_batch(struct schema_records *records)
     return PST_OK;
 }
 
-static void add_schema_record(struct schema_records *records, struct str key, struct str value)
+void schema_records_add(struct schema_records *records, struct str key, struct str value)
 {
     if (records->status == PST_OK)
         records->status = records->key.status != PST_OK ? records->key.status : records->value.status;
@@ -71,14 +71,14 @@ static struct buf *begin_schema_record(struct schema_records *records, const cha
 static void end_schema_record(struct schema_records *records)
 {
     json_close(&records->value, '}');
-    add_schema_record(records, buf_view(&records->key), buf_view(&records->value));
+    schema_records_add(records, buf_view(&records->key), buf_view(&records->value));
 }
 
 static void add_schema_tombstones(struct schema_records *records, struct str other_keys)
 {
     for (size_t at = 0; at < other_keys.length; at += strlen(other_keys.at + at) + 1)
-        add_schema_record(records, str_of(other_keys.at + at), str_null());
-    add_schema_record(records, buf_view(&records->key), str_null());
+        schema_records_add(records, str_of(other_keys.at + at), str_null());
+    schema_records_add(records, buf_view(&records->key), str_null());
 }
 
 void schema_records_put_version(struct schema_records *records, const struct schema_version *version,
@@ -118,7 +118,7 @@ void schema_records_put_setting(struct schema_records *records, enum schema_sett
     if (json->status != PST_OK)
         records->status = json->status;
     schema_key_write(&records->key, str_of(setting_types[kind]), subject, 0);
-    add_schema_record(records, buf_view(&records->key), buf_view(json));
+    schema_records_add(records, buf_view(&records->key), buf_view(json));
 }
 
 void schema_records_remove_setting(struct schema_records *records, enum schema_setting_kind kind,

@@ -22,6 +22,8 @@ struct schema_records {
 void schema_records_init(struct schema_records *records, int64_t time_ms); /* allocates nothing */
 void schema_records_free(struct schema_records *records);
 
+/* Adds a record of another change. */
+void schema_records_add(struct schema_records *records, struct str key, struct str value);
 void schema_records_put_version(struct schema_records *records, const struct schema_version *version,
                                 bool is_deleted);
 /* Adds a tombstone for each spelling of the key. The id is forgotten without schema_records_put_last_id. */

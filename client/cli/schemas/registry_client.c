@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <time.h>
 
-#define PAGE_ITEMS           1000u
 #define THROTTLE_WAIT_MS_MAX 32000
 
 void *registry_require_memory(void *allocated)
@@ -82,6 +81,12 @@ const char *registry_version_path(const struct registry_client *client, struct s
 const char *registry_id_path(const struct registry_client *client, int64_t id, const char *query)
 {
     return registry_require_memory(arena_printf(client->arena, "/schemas/ids/%" PRId64 "%s", id, query));
+}
+
+const char *registry_page_path(const struct registry_client *client, const char *path, unsigned offset)
+{
+    return registry_require_memory(
+        arena_printf(client->arena, "%s&offset=%u&limit=%u", path, offset, REGISTRY_PAGE_ITEMS));
 }
 
 /* ---- requests ---- */
@@ -173,8 +178,7 @@ bool registry_get_optional(const struct registry_client *client, const char *pat
 static struct json_node *get_registry_page(const struct registry_client *client, const char *path,
                                            unsigned offset)
 {
-    char *paged = arena_printf(client->arena, "%s&offset=%u&limit=%u", path, offset, PAGE_ITEMS);
-    struct json_node *page = registry_do(client, "GET", registry_require_memory(paged), NULL);
+    struct json_node *page = registry_do(client, "GET", registry_page_path(client, path, offset), NULL);
 
     if (page == NULL || json_tree_is(page, '['))
         return page;
@@ -186,7 +190,7 @@ struct json_node *registry_get_list(const struct registry_client *client, const 
 {
     struct json_node *list = get_registry_page(client, path, 0);
 
-    for (const struct json_node *page = list; page != NULL && page->count == PAGE_ITEMS;) {
+    for (const struct json_node *page = list; page != NULL && page->count == REGISTRY_PAGE_ITEMS;) {
         struct json_node *last = page->first;
 
         page = get_registry_page(client, path, list->count);

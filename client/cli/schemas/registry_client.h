@@ -9,6 +9,7 @@
 #include "protocol/decode/schema_fetch.h"
 
 #define REGISTRY_BODY_BYTES_MAX (8u << 20)
+#define REGISTRY_PAGE_ITEMS     1000u
 
 struct registry_client {
     const struct cli *cli;
@@ -38,6 +39,8 @@ const char *registry_path(const struct registry_client *client, const char *root
 const char *registry_version_path(const struct registry_client *client, struct str subject, int64_t version,
                                   const char *query);
 const char *registry_id_path(const struct registry_client *client, int64_t id, const char *query);
+/* `path` has a query. */
+const char *registry_page_path(const struct registry_client *client, const char *path, unsigned offset);
 
 /* Prints nothing. `json` may be NULL. */
 struct registry_reply registry_try(const struct registry_client *client, const char *method, const char *path,

@@ -4,30 +4,42 @@
 
 #include "client/cli/core/json_line.h"
 #include "client/cli/schemas/next_id.h"
+#include "client/cli/schemas/registry_batch.h"
 
 #include <inttypes.h>
 
 #define STILL_REFERENCED 42206
+#define ALL_VERSIONS     "/versions?deleted=true"
+
+/* The same GET to both registries. */
+struct import_question {
+    const struct registry_request *theirs, *ours;
+};
 
 struct imported_version {
     int64_t number;
-    const struct json_node *missing; /* the source's response, if the target lacks the version */
+    struct import_question found;
+    const struct registry_request *same_id; /* in the target, if that lacks the version */
+    const struct json_node *missing;        /* the source's response, if the target lacks the version */
     bool needs_deletion;
+    const struct registry_request *deletion;
 };
 
 struct imported_subject {
     struct str name; /* null for the global settings */
+    const struct registry_request *all;
+    struct import_question live, found_config, found_mode;
     struct imported_version *versions;
     size_t version_count;
     const char *config; /* the request, if the settings differ */
     struct str mode;    /* after the import; null: the global one */
     bool needs_change;
-    bool is_one_write; /* the target has no live version, and lacks nothing but the only one */
-    bool is_in_import_mode;
+    const struct registry_request *import_mode; /* has set it if its status is 200 */
 };
 
 struct schema_import {
     const struct registry_client *source, *target;
+    struct registry_batch to_source, to_target;
     struct imported_subject global, *subjects;
     size_t subject_count;
     const struct json_node *names; /* of all subjects of the source */
@@ -35,7 +47,74 @@ struct schema_import {
     int64_t copied, present, deleted, settings, conflicts, skipped;
 };
 
-/* ---- the plan ---- */
+/* ---- the plan: each step asks about all subjects, and the next one uses the responses ---- */
+
+static struct import_question ask_both_registries(struct schema_import *import, const char *path)
+{
+    return (struct import_question){registry_batch_add(&import->to_source, "GET", path, NULL),
+                                    registry_batch_add(&import->to_target, "GET", path, NULL)};
+}
+
+static bool ask_about_subject(struct schema_import *import, struct imported_subject *subject)
+{
+    const struct registry_client *source = import->source;
+
+    subject->all = registry_batch_add(
+        &import->to_source, "GET",
+        registry_page_path(source, registry_path(source, "/subjects", subject->name, ALL_VERSIONS), 0), NULL);
+    subject->live =
+        ask_both_registries(import, registry_path(source, "/subjects", subject->name, "/versions"));
+    subject->found_config = ask_both_registries(import, registry_path(source, "/config", subject->name, ""));
+    subject->found_mode = ask_both_registries(import, registry_path(source, "/mode", subject->name, ""));
+    return true;
+}
+
+static bool ask_about_versions(struct schema_import *import, struct imported_subject *subject)
+{
+    const struct registry_client *source = import->source;
+    const struct json_node *all = subject->all->reply.json;
+
+    if (!json_tree_is(all, '[') || all->count == REGISTRY_PAGE_ITEMS) /* reports the error, or reads on */
+        all = registry_get_list(source, registry_path(source, "/subjects", subject->name, ALL_VERSIONS));
+    if (all == NULL)
+        return false;
+    subject->versions =
+        registry_require_memory(arena_array(source->arena, all->count, sizeof *subject->versions));
+    for (const struct json_node *item = all->first; item != NULL; item = item->next) {
+        struct imported_version *version = &subject->versions[subject->version_count++];
+
+        version->number = registry_number(item);
+        version->found = ask_both_registries(
+            import, registry_version_path(source, subject->name, version->number, "?deleted=true"));
+    }
+    return true;
+}
+
+static bool ask_about_ids(struct schema_import *import, struct imported_subject *subject)
+{
+    for (size_t i = 0; i < subject->version_count; i++) {
+        struct imported_version *version = &subject->versions[i];
+        const struct registry_request *theirs = version->found.theirs;
+        int64_t id = registry_number(json_tree_get(theirs->reply.json, "id"));
+
+        if (theirs->reply.json == NULL) {
+            registry_report(import->source, theirs->path, &theirs->reply);
+            return false;
+        }
+        if (id == 0 || id >= INT32_MAX) {
+            cli_error(import->target->cli, "the source: %s has no usable id", theirs->path);
+            return false;
+        }
+        if (id > import->highest_id)
+            import->highest_id = id;
+        if (version->found.ours->reply.json != NULL)
+            continue;
+        version->missing = theirs->reply.json;
+        version->same_id =
+            registry_batch_add(&import->to_target, "GET", registry_id_path(import->target, id, ""), NULL);
+    }
+    return true;
+}
 
 static bool is_same_registered_schema(const struct json_node *a, const struct json_node *b)
 {
@@ -50,35 +129,20 @@ static bool is_same_registered_schema(const struct json_node *a, const struct js
     return json_tree_compare(of_a, of_b) == 0;
 }
 
-static bool plan_version_copy(struct schema_import *import, struct str subject,
-                              struct imported_version *version)
+static void report_version_conflict(struct schema_import *import, struct str subject,
+                                    const struct imported_version *version)
 {
-    const struct registry_client *target = import->target;
-    const char *path = registry_version_path(target, subject, version->number, "?deleted=true");
-    const struct json_node *theirs = registry_do(import->source, "GET", path, NULL);
+    const struct json_node *theirs = version->found.theirs->reply.json;
+    const struct json_node *ours = (version->missing ? version->same_id : version->found.ours)->reply.json;
     int64_t id = registry_number(json_tree_get(theirs, "id"));
-    struct json_node *ours;
-    bool has_other_id;
+    bool has_other_id = version->missing == NULL && registry_number(json_tree_get(ours, "id")) != id;
 
-    if (theirs == NULL || !registry_get_optional(target, path, &ours))
-        return false;
-    if (id == 0 || id >= INT32_MAX) {
-        cli_error(target->cli, "the source: %s has no usable id", path);
-        return false;
-    }
-    if (id > import->highest_id)
-        import->highest_id = id;
-    version->missing = ours == NULL ? theirs : NULL;
-    has_other_id = ours != NULL && registry_number(json_tree_get(ours, "id")) != id;
-    if (ours == NULL && !registry_get_optional(target, registry_id_path(target, id, ""), &ours))
-        return false;
     if (has_other_id || (ours != NULL && !is_same_registered_schema(ours, theirs))) {
-        cli_error(target->cli, "%.*s@%" PRId64 " has the id %" PRId64 " in the source, but %s here",
+        cli_error(import->target->cli, "%.*s@%" PRId64 " has the id %" PRId64 " in the source, but %s here",
                   STR_FORMAT(subject), version->number, id,
                   has_other_id ? "another id" : "another schema has that id");
         import->conflicts++;
     }
-    return true;
 }
 
 static bool lists_version_number(const struct json_node *numbers, int64_t number)
@@ -90,36 +154,20 @@ static bool lists_version_number(const struct json_node *numbers, int64_t number
     return item != NULL;
 }
 
-static bool plan_subject_versions(struct schema_import *import, struct imported_subject *subject)
+static void plan_subject_versions(struct schema_import *import, struct imported_subject *subject)
 {
-    const struct registry_client *source = import->source;
-    const char *live_path = registry_path(source, "/subjects", subject->name, "/versions");
-    const struct json_node *all = registry_get_list(
-        source, registry_path(source, "/subjects", subject->name, "/versions?deleted=true"));
-    struct json_node *live_there, *live_here;
+    for (size_t i = 0; i < subject->version_count; i++) {
+        struct imported_version *version = &subject->versions[i];
 
-    if (all == NULL || !registry_get_optional(source, live_path, &live_there) ||
-        !registry_get_optional(import->target, live_path, &live_here))
-        return false;
-    subject->versions =
-        registry_require_memory(arena_array(source->arena, all->count, sizeof *subject->versions));
-    for (const struct json_node *item = all->first; item != NULL; item = item->next) {
-        struct imported_version *version = &subject->versions[subject->version_count++];
-
-        version->number = registry_number(item);
-        if (!plan_version_copy(import, subject->name, version))
-            return false;
-        if (!lists_version_number(live_there, version->number))
-            version->needs_deletion =
-                version->missing != NULL || lists_version_number(live_here, version->number);
+        report_version_conflict(import, subject->name, version);
+        if (!lists_version_number(subject->live.theirs->reply.json, version->number))
+            version->needs_deletion = version->missing != NULL ||
+                                      lists_version_number(subject->live.ours->reply.json, version->number);
         import->copied += version->missing != NULL;
         import->present += version->missing == NULL;
         import->deleted += version->needs_deletion;
         subject->needs_change |= version->missing != NULL || version->needs_deletion;
-        subject->is_one_write =
-            all->count == 1 && live_here == NULL && version->missing != NULL && !version->needs_deletion;
     }
-    return true;
 }
 
 static bool is_supported_policy(const struct json_node *setting)
@@ -145,19 +193,16 @@ static void report_unsupported_settings(struct schema_import *import, const char
     }
 }
 
-static bool plan_subject_config(struct schema_import *import, struct imported_subject *subject)
+static void plan_subject_config(struct schema_import *import, struct imported_subject *subject)
 {
-    const char *path = registry_path(import->source, "/config", subject->name, "");
-    struct json_node *theirs, *ours;
+    const struct json_node *theirs = subject->found_config.theirs->reply.json;
+    const struct json_node *ours = subject->found_config.ours->reply.json;
     const struct json_node *normalize, *policy;
     struct str level;
     struct buf json;
     bool differs;
 
-    if (!registry_get_optional(import->source, path, &theirs) ||
-        !registry_get_optional(import->target, path, &ours))
-        return false;
-    report_unsupported_settings(import, path, theirs);
+    report_unsupported_settings(import, subject->found_config.theirs->path, theirs);
     level = registry_text(theirs, "compatibilityLevel", NULL);
     normalize = json_tree_get(theirs, "normalize");
     differs = !str_is_null(level) && !str_equal(level, registry_text(ours, "compatibilityLevel", NULL));
@@ -167,7 +212,7 @@ static bool plan_subject_config(struct schema_import *import, struct imported_su
     if (is_supported_policy(policy))
         differs |= !str_equal(policy->text, registry_text(ours, "compatibilityPolicy", NULL));
     if (!differs)
-        return true;
+        return;
     buf_init(&json, REGISTRY_BODY_BYTES_MAX);
     json_open(&json, NULL, '{');
     json_put_text(&json, "compatibility", level);
@@ -177,32 +222,41 @@ static bool plan_subject_config(struct schema_import *import, struct imported_su
     json_close(&json, '}');
     subject->config = registry_keep_text(import->target, &json);
     subject->needs_change = true;
-    subject->is_one_write = false;
     import->settings++;
-    return true;
 }
 
 /* Some registries report READWRITE for every subject, so only READONLY is copied. */
-static bool plan_subject_mode(struct schema_import *import, struct imported_subject *subject)
+static void plan_subject_mode(struct schema_import *import, struct imported_subject *subject)
 {
-    const char *path = registry_path(import->source, "/mode", subject->name, "");
-    struct json_node *theirs, *ours;
-    struct str old;
+    const struct json_node *theirs = subject->found_mode.theirs->reply.json;
+    struct str old = registry_text(subject->found_mode.ours->reply.json, "mode", NULL);
 
-    if (!registry_get_optional(import->source, path, &theirs) ||
-        !registry_get_optional(import->target, path, &ours))
-        return false;
-    old = registry_text(ours, "mode", NULL);
     if (str_equal_text(registry_text(theirs, "mode", NULL), "READONLY"))
         subject->mode = STR_LITERAL("READONLY");
     else if (!str_equal_text(old, "IMPORT"))
         subject->mode = old;
     if (!str_equal(subject->mode, old)) {
         subject->needs_change = true;
-        subject->is_one_write = false;
         import->settings++;
     }
+}
+
+static bool plan_imported_subject(struct schema_import *import, struct imported_subject *subject)
+{
+    plan_subject_versions(import, subject);
+    plan_subject_config(import, subject);
+    plan_subject_mode(import, subject);
     return true;
+}
+
+static bool take_planning_step(struct schema_import *import,
+                               bool (*step)(struct schema_import *import, struct imported_subject *subject))
+{
+    for (size_t i = 0; i < import->subject_count; i++) {
+        if (!step(import, &import->subjects[i]))
+            return false;
+    }
+    return registry_batch_send(&import->to_source, 0) && registry_batch_send(&import->to_target, 0);
 }
 
 /* Records may still carry the ids of permanently deleted schemas. */
@@ -232,112 +286,88 @@ static bool plan_schema_import(struct schema_import *import)
     import->subjects =
         registry_require_memory(arena_array(import->source->arena, names->count, sizeof *import->subjects));
     for (const struct json_node *name = names->first; name != NULL; name = name->next) {
-        struct imported_subject *subject = &import->subjects[import->subject_count];
-
         if (str_starts_with(name->text, ":.")) {
             cli_error(import->target->cli, "skipped %.*s: Penstock does not support contexts",
                       STR_FORMAT(name->text));
             import->skipped++;
             continue;
         }
-        import->subject_count++;
-        subject->name = name->text;
-        if (!plan_subject_versions(import, subject) || !plan_subject_config(import, subject) ||
-            !plan_subject_mode(import, subject))
-            return false;
+        import->subjects[import->subject_count++].name = name->text;
     }
-    return plan_subject_config(import, &import->global) && plan_highest_id(import);
+    import->to_source = registry_batch_open(import->source);
+    import->to_target = registry_batch_open(import->target);
+    import->global.found_config = ask_both_registries(import, "/config");
+    if (!take_planning_step(import, ask_about_subject) || !take_planning_step(import, ask_about_versions) ||
+        !take_planning_step(import, ask_about_ids) || !take_planning_step(import, plan_imported_subject))
+        return false;
+    plan_subject_config(import, &import->global);
+    return plan_highest_id(import);
 }
 
 /* ---- the changes ---- */
 
-static bool write_subject_mode(const struct registry_client *target, struct str subject, struct str mode)
+static const struct registry_request *add_mode_change(struct registry_batch *batch, struct str subject,
+                                                      struct str mode)
 {
-    const char *path = registry_path(target, "/mode", subject, "?force=true");
-    char json[64];
+    const char *path = registry_path(batch->client, "/mode", subject, "?force=true");
 
     if (str_is_null(mode))
-        return registry_do(target, "DELETE", path, NULL) != NULL;
-    snprintf(json, sizeof json, "{\"mode\":\"%.*s\"}", STR_FORMAT(mode));
-    return registry_do(target, "PUT", path, json) != NULL;
+        return registry_batch_add(batch, "DELETE", path, NULL);
+    return registry_batch_add(
+        batch, "PUT", path,
+        registry_require_memory(arena_printf(batch->client->arena, "{\"mode\":\"%.*s\"}", STR_FORMAT(mode))));
 }
 
-static bool write_subject_config(const struct registry_client *target, const struct imported_subject *subject)
+static void add_config_change(struct registry_batch *batch, const struct imported_subject *subject)
 {
-    return subject->config == NULL ||
-           registry_do(target, "PUT", registry_path(target, "/config", subject->name, ""), subject->config) !=
-               NULL;
+    if (subject->config != NULL)
+        registry_batch_add(batch, "PUT", subject->found_config.ours->path, subject->config);
 }
 
-/* Nobody can register in the middle of one write, so it needs no mode. A subject that is read-only refuses
- * it. So does an earlier release, unless an application has just registered the schema as another version. */
-static bool import_in_one_write(const struct registry_client *target, const struct imported_subject *subject)
+static void add_subject_copy(struct registry_batch *batch, struct imported_subject *subject)
 {
-    const char *path = registry_path(target, "/subjects", subject->name, "/versions?import=true");
-    const char *json =
-        registry_require_memory(arena_str_dup(target->arena, subject->versions->missing->text));
-    struct registry_reply reply = registry_try(target, "POST", path, json);
+    const char *path = registry_path(batch->client, "/subjects", subject->name, "/versions");
 
-    return reply.status == 200 &&
-           registry_number(json_tree_get(reply.json, "version")) == subject->versions->number;
-}
-
-static bool write_imported_subject(const struct registry_client *target, struct imported_subject *subject)
-{
-    const char *path = registry_path(target, "/subjects", subject->name, "/versions");
-
-    if (subject->is_one_write && import_in_one_write(target, subject))
-        return true;
-    if (!write_subject_mode(target, subject->name, STR_LITERAL("IMPORT")))
-        return false;
-    subject->is_in_import_mode = true;
+    subject->import_mode = add_mode_change(batch, subject->name, STR_LITERAL("IMPORT"));
     for (size_t i = 0; i < subject->version_count; i++) {
         const struct json_node *missing = subject->versions[i].missing;
 
-        if (missing != NULL &&
-            registry_do(target, "POST", path,
-                        registry_require_memory(arena_str_dup(target->arena, missing->text))) == NULL)
-            return false;
+        if (missing != NULL)
+            registry_batch_add(batch, "POST", path,
+                               registry_require_memory(arena_str_dup(batch->client->arena, missing->text)));
     }
-    return write_subject_config(target, subject);
+    add_config_change(batch, subject);
 }
 
-/* Counts *left down. A version that others refer to waits for the next round, unless this `is_last`. */
-static bool write_subject_deletions(const struct registry_client *target, struct imported_subject *subject,
-                                    bool is_last, int64_t *left)
+/* Adds the deletions that have not succeeded yet, and returns their number. */
+static int64_t add_open_deletions(struct schema_import *import)
 {
-    for (size_t i = 0; i < subject->version_count; i++) {
-        struct imported_version *version = &subject->versions[i];
-        struct registry_reply reply;
-        const char *path;
+    int64_t count = 0;
 
-        if (!version->needs_deletion)
-            continue;
-        path = registry_version_path(target, subject->name, version->number, "");
-        reply = registry_try(target, "DELETE", path, NULL);
-        if (reply.status == 200) {
-            version->needs_deletion = false;
-            --*left;
-        } else if (is_last || registry_number(json_tree_get(reply.json, "error_code")) != STILL_REFERENCED) {
-            registry_report(target, path, &reply);
-            return false;
+    for (size_t i = 0; i < import->subject_count; i++) {
+        const struct imported_subject *subject = &import->subjects[i];
+
+        for (size_t k = 0; k < subject->version_count; k++) {
+            struct imported_version *version = &subject->versions[k];
+
+            if (!version->needs_deletion ||
+                (version->deletion != NULL && version->deletion->reply.status == 200))
+                continue;
+            version->deletion = registry_batch_add(
+                &import->to_target, "DELETE",
+                registry_version_path(import->target, subject->name, version->number, ""), NULL);
+            count++;
         }
     }
-    return true;
+    return count;
 }
 
+/* A version that others refer to waits for the next round, as long as the rounds make progress. */
 static bool write_imported_deletions(struct schema_import *import)
 {
-    bool is_stuck = false;
-
-    for (int64_t left = import->deleted; left > 0;) {
-        int64_t before = left;
-
-        for (size_t i = 0; i < import->subject_count; i++) {
-            if (!write_subject_deletions(import->target, &import->subjects[i], is_stuck, &left))
-                return false;
-        }
-        is_stuck = left == before;
+    for (int64_t before = 0, left; (left = add_open_deletions(import)) > 0; before = left) {
+        if (!registry_batch_send(&import->to_target, left == before ? 0 : STILL_REFERENCED))
+            return false;
     }
     return true;
 }
@@ -371,9 +401,9 @@ static bool write_context_ids(const struct schema_import *import)
 
         if (!str_starts_with(name->text, ":."))
             continue;
-        if (!registry_get_optional(
-                import->source,
-                registry_path(import->source, "/subjects", name->text, "/versions?deleted=true"), &numbers))
+        if (!registry_get_optional(import->source,
+                                   registry_path(import->source, "/subjects", name->text, ALL_VERSIONS),
+                                   &numbers))
             return false;
         for (const struct json_node *item = json_tree_first(numbers); item != NULL; item = item->next) {
             if (!write_context_id(import, name->text, registry_number(item)))
@@ -392,21 +422,24 @@ static bool write_schema_import(struct schema_import *import, int64_t next_id)
     if (next_id <= import->highest_id && next_id_raise(target, import->highest_id + 1) == 0)
         return false;
     for (size_t i = 0; i < import->subject_count; i++) {
-        if (import->subjects[i].needs_change && !write_imported_subject(target, &import->subjects[i]))
-            return false;
+        if (import->subjects[i].needs_change)
+            add_subject_copy(&import->to_target, &import->subjects[i]);
     }
-    return write_imported_deletions(import) && write_subject_config(target, &import->global);
+    if (!registry_batch_send(&import->to_target, 0) || !write_imported_deletions(import))
+        return false;
+    add_config_change(&import->to_target, &import->global);
+    return registry_batch_send(&import->to_target, 0);
 }
 
-static bool leave_import_mode(const struct schema_import *import)
+static bool leave_import_mode(struct schema_import *import)
 {
     for (size_t i = 0; i < import->subject_count; i++) {
         const struct imported_subject *subject = &import->subjects[i];
 
-        if (subject->is_in_import_mode && !write_subject_mode(import->target, subject->name, subject->mode))
-            return false;
+        if (subject->import_mode != NULL && subject->import_mode->reply.status == 200)
+            add_mode_change(&import->to_target, subject->name, subject->mode);
     }
-    return true;
+    return registry_batch_send(&import->to_target, 0);
 }
 
 static void print_schema_import(const struct schema_import *import, bool is_dry_run)

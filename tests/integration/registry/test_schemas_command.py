@@ -32,13 +32,15 @@ def schemas(broker, line, stdin="", status=0):
 
 
 class Proxy(http.server.HTTPServer):
-    """Stands before a registry and notes the logins. `interfere` may return a status and a body in place of the registry's."""
+    """Stands before a registry and notes the logins. `interfere` may return a status and a body in place of the registry's.
+    Like other registries, it knows no batches."""
 
     class Handler(http.server.BaseHTTPRequestHandler):
         def respond(self):
             self.server.logins.add(base64.b64decode(self.headers.get("Authorization", "")[6:]).decode())
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            error, found = self.server.interfere(self.command, self.path) or self.server.registry.request(self.command, self.path, body or None)
+            error, found = (404, "not found") if self.path == "/batch" else (
+                self.server.interfere(self.command, self.path) or self.server.registry.request(self.command, self.path, body or None))
             self.send_response(int(str(error or 200)[:3]))
             self.end_headers()
             self.wfile.write(json.dumps({"error_code": error, "message": found} if error else found).encode())

@@ -40,9 +40,10 @@ void schema_note_change(struct schema_call *call, const char *event, const char 
     va_list arguments;
 
     va_start(arguments, format);
-    vsnprintf(call->details, sizeof call->details, format, arguments);
+    vsnprintf(call->note.details, sizeof call->note.details, format, arguments);
     va_end(arguments);
-    call->event = event;
+    call->note.event = event;
+    call->note.subject = call->subject;
 }
 
 bool schema_flag(const struct schema_call *call, const char *name)

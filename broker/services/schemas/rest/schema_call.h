@@ -43,8 +43,17 @@ enum schema_error {
     SR_NO_LEADER = 50004,
 };
 
+/* A change, for the audit log. */
+struct schema_note {
+    const char *event; /* NULL: the call has no change of its own */
+    struct str subject;
+    char details[96];
+    struct schema_note *next; /* the changes of a batch */
+};
+
 struct schema_call {
     struct http_call *http; /* for the user and the broker's parts */
+    enum http_method method;
     struct arena *arena;
     const struct str *values; /* of the path */
     const struct http_query *query;
@@ -61,8 +70,8 @@ struct schema_call {
     struct buf *response;
     enum schema_error error;
     struct schema_records records;
-    const char *event; /* for the audit log, with the next */
-    char details[96];
+    struct schema_note note;
+    bool has_deletion; /* so the call must not run again if its records may have been stored */
 };
 
 /* Replaces the response by an error. Always returns false. */
@@ -73,6 +82,11 @@ int schema_http_status(enum schema_error error);
 /* Describes the change for the audit log. The details must hold no text of the user. */
 void schema_note_change(struct schema_call *call, const char *event, const char *format, ...)
     PRINTF_LIKE(3, 4);
+
+static inline bool schema_has_change(const struct schema_call *call)
+{
+    return call->error == SR_OK && (call->records.builder != NULL || call->records.status != PST_OK);
+}
 
 bool schema_flag(const struct schema_call *call, const char *name); /* sets no error */
 /* Removes ":.:", which names the default context. */

@@ -217,15 +217,6 @@ static bool import_candidate(struct schema_call *call)
     return store_new_version(call, &version);
 }
 
-/* ?import=true saves the two changes of the mode, so it needs their permission. */
-static bool is_import_call(const struct schema_call *call)
-{
-    enum schema_mode mode = schema_mode_in_effect(call);
-
-    return mode == MODE_IMPORT || (mode == MODE_READWRITE && schema_flag(call, "import") &&
-                                   schema_may(call, ACL_ALTER_CONFIGS, call->subject));
-}
-
 /* Most clients send the stored text, which needs no parsing. *ret is NULL if the list lacks the schema. */
 static bool find_or_parse_candidate(struct schema_call *call, const struct version_list *list,
                                     bool with_deleted, enum schema_likeness degree,
@@ -287,7 +278,7 @@ bool schema_register(struct schema_call *call)
 
     if (candidate == NULL)
         return false;
-    if (candidate->sent.id > 0 && is_import_call(call))
+    if (candidate->sent.id > 0 && schema_mode_in_effect(call) == MODE_IMPORT)
         return import_candidate(call);
     if (!find_registered_candidate(call, &found))
         return false;

@@ -54,7 +54,7 @@ bool schema_sends_new_fields(const struct schema_call *call, const struct schema
 {
     if (!call->http->takes_new_fields || !call->http->may_be_old_java)
         return call->http->takes_new_fields;
-    if (call->http->route->method == HTTP_POST)
+    if (call->method == HTTP_POST)
         return http_query_find(call->query, "normalize").length > 0;
     return requested_schema_form(call, version->kind) != SCHEMA_CANONICAL ||
            !uuid_equal(&version->guid, &version->text_guid) ||

@@ -4,6 +4,7 @@
 #include "broker/core/request/env.h"
 #include "broker/services/http/api_read.h"
 #include "broker/services/http/context.h"
+#include "broker/services/schemas/rest/schema_batch.h"
 #include "broker/services/schemas/rest/schema_deletion.h"
 #include "broker/services/schemas/rest/schema_lookups.h"
 #include "broker/services/schemas/rest/schema_register.h"
@@ -11,6 +12,7 @@
 #include "broker/services/schemas/rest/schema_settings.h"
 #include "broker/services/schemas/rest/schema_unsupported.h"
 #include "common/json/json_scan.h"
+#include "common/utf8.h"
 
 #define LONG_WAIT_US 100000
 
@@ -33,7 +35,6 @@ static const struct http_route routes[] = {
 static const struct schema_operation operations[] = {
 #define ROUTE(method, path, ...) {__VA_ARGS__},
 #include "broker/services/schemas/rest/schema_routes.def"
-#include "common/utf8.h"
 #undef ROUTE
 };
 
@@ -47,7 +48,7 @@ const struct http_route *schema_routes(unsigned *ret_count)
 
 static bool read_schema_body(struct schema_call *call)
 {
-    if ((call->http->route->method & (HTTP_POST | HTTP_PUT)) == 0)
+    if ((call->method & (HTTP_POST | HTTP_PUT)) == 0)
         return true;
     call->body = json_checked(call->http->body);
     /* Other bytes than UTF-8 would change on their way into the topic, and the GUID with them. */
@@ -84,6 +85,7 @@ static void handle_schema_request(struct http_call *http)
         return;
     }
     *call = (struct schema_call){.http = http,
+                                 .method = http->route->method,
                                  .arena = http->arena,
                                  .values = http->values,
                                  .query = &http->query,
@@ -101,11 +103,21 @@ static void handle_schema_request(struct http_call *http)
     http_resume(http, serve_schema_request);
 }
 
-static const struct schema_operation *find_schema_getter(struct str path, struct arena *arena,
-                                                         struct str *ret_values)
+const struct schema_operation *schema_routes_find(enum http_method method, struct str target,
+                                                  struct arena *arena, struct str *ret_values,
+                                                  struct http_query *ret_query)
 {
+    struct str path = target, query = STR_LITERAL("");
+    const char *mark = target.length == 0 ? NULL : memchr(target.at, '?', target.length);
+
+    if (mark != NULL) {
+        path.length = (size_t)(mark - target.at);
+        query = str_of_bytes(mark + 1, target.length - path.length - 1);
+    }
+    if (str_is_null(target) || !http_query_parse(query, arena, ret_query))
+        return NULL;
     for (size_t i = 0; i < ROUTE_COUNT; i++) {
-        if (routes[i].method == HTTP_GET &&
+        if (routes[i].method == method &&
             http_path_matches(path, routes[i].path + strlen(HTTP_REGISTRY_PATH), arena, ret_values))
             return &operations[i];
     }
@@ -114,12 +126,11 @@ static const struct schema_operation *find_schema_getter(struct str path, struct
 
 int schema_routes_get(struct http_call *http, const char *target, struct buf *body)
 {
-    struct str path = str_of_bytes(target, strcspn(target, "?"));
-    struct str query_text = str_of(target + path.length);
-    const struct schema_operation *operation = NULL;
+    const struct schema_operation *operation;
     struct str values[HTTP_VALUES_MAX];
     struct http_query query;
     struct schema_call call = {.http = http,
+                               .method = HTTP_GET,
                                .arena = arena_new(2 * SCHEMA_BYTES_MAX),
                                .values = values,
                                .query = &query,
@@ -129,9 +140,7 @@ int schema_routes_get(struct http_call *http, const char *target, struct buf *bo
 
     if (call.arena == NULL)
         return schema_http_status(SR_STORE_FAILED);
-    str_take_prefix(&query_text, "?");
-    if (http_query_parse(query_text, call.arena, &query))
-        operation = find_schema_getter(path, call.arena, values);
+    operation = schema_routes_find(HTTP_GET, str_of(target), call.arena, values, &query);
     if (operation != NULL)
         schema_run(&call, operation);
     arena_free(call.arena);

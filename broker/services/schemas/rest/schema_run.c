@@ -29,11 +29,6 @@ static int64_t schema_call_now_us(const struct schema_call *call)
     return clock_monotonic_us(env_of_schema_call(call)->clock);
 }
 
-static bool has_schema_change(const struct schema_call *call)
-{
-    return call->error == SR_OK && (call->records.builder != NULL || call->records.status != PST_OK);
-}
-
 /* With the id 0, any version counts. */
 static bool subject_has_needed_version(struct schema_call *call, int32_t id)
 {
@@ -57,7 +52,7 @@ static bool run_if_permitted(struct schema_call *call, const struct schema_opera
         return schema_path_number(call, &number) && schema_require_readable(call, call->subject, number) &&
                operation->run(call);
     if ((operation->flags & BY_CONTENT) != 0 && subject_has_needed_version(call, 0) && operation->run(call) &&
-        !has_schema_change(call) &&
+        !schema_has_change(call) &&
         schema_json_number(schema_json_member(json_checked(buf_view(call->response)), "id"), &id) && id > 0 &&
         subject_has_needed_version(call, id))
         return true;
@@ -72,7 +67,8 @@ static bool run_on_schema_state(struct schema_call *call, const struct schema_op
     schema_state_release(call->state);
     call->state = state;
     call->error = SR_OK;
-    call->event = NULL;
+    call->note = (struct schema_note){0};
+    call->has_deletion = call->method == HTTP_DELETE;
     buf_reset(call->response);
     schema_records_free(&call->records);
     schema_records_init(&call->records, clock_wall_ms(env_of_schema_call(call)->clock));
@@ -144,16 +140,22 @@ static bool is_valid_new_subject(struct str subject)
     return true;
 }
 
+static bool require_valid_new_subject(struct schema_call *call)
+{
+    return call->method == HTTP_DELETE || is_valid_new_subject(call->subject) ||
+           schema_fail(call, SR_BAD_SUBJECT,
+                       "A subject has up to %u bytes of printable UTF-8, and no context (:.NAME:).",
+                       SUBJECT_BYTES_MAX);
+}
+
 static bool allows_schema_change(struct schema_call *call)
 {
     const char *flaw = schema_topic_flaw(env_of_schema_call(call));
 
     if (!OPTION_NOW(call->http->options, http_write))
         return schema_fail(call, SR_DENIED, "Changes over HTTP are disabled: penstock.http.write is false.");
-    if (call->http->route->method != HTTP_DELETE && !is_valid_new_subject(call->subject))
-        return schema_fail(call, SR_BAD_SUBJECT,
-                           "A subject has up to %u bytes of printable UTF-8, and no context (:.NAME:).",
-                           SUBJECT_BYTES_MAX);
+    if (!require_valid_new_subject(call))
+        return false;
     if (acls_may_be_stale(env_of_schema_call(call)))
         return schema_fail(call, SR_NO_LEADER,
                            "This broker has lost contact with the controllers. Use another broker.");
@@ -187,24 +189,32 @@ static bool admit_schema_change(struct schema_attempt *attempt)
     return true;
 }
 
+static void audit_schema_changes(const struct schema_call *call, enum kafka_error error)
+{
+    struct audit_text subject;
+
+    for (const struct schema_note *note = &call->note; note != NULL; note = note->next)
+        if (note->event != NULL)
+            audit_change(call->http->principal, note->event, "subject=\"%s\" %s%s%s",
+                         audit_escape(note->subject, &subject), note->details,
+                         error == KAFKA_NONE ? "" : " unconfirmed=",
+                         error == KAFKA_NONE ? "" : kafka_error_name(error));
+}
+
 /* After most errors the records may be in the log, and a second deletion could take another version. */
 static bool append_schema_change(struct schema_attempt *attempt)
 {
     struct schema_call *call = attempt->call;
     enum kafka_error error = schema_log_append(&attempt->store->log, call->state, &call->records);
-    struct audit_text subject;
 
     if (error == KAFKA_OFFSET_OUT_OF_RANGE)
         return fail_schema_attempt(attempt, error);
     if (error != KAFKA_NOT_ENOUGH_REPLICAS)
-        audit_change(
-            call->http->principal, call->event, "subject=\"%s\" %s%s%s",
-            audit_escape(call->subject, &subject), call->details,
-            error == KAFKA_NONE ? "" : " unconfirmed=", error == KAFKA_NONE ? "" : kafka_error_name(error));
+        audit_schema_changes(call, error);
     attempt->store->changes += error == KAFKA_NONE;
     if (error == KAFKA_NONE)
         (void)http_quota_write(call->http, (int64_t)record_batch_builder_size(call->records.builder));
-    else if (call->http->route->method == HTTP_DELETE)
+    else if (call->has_deletion)
         fail_for_schema_store(call, error);
     else
         attempt->store_error = error;
@@ -223,7 +233,7 @@ static bool commit_in_turn(struct schema_attempt *attempt)
     schema_state_release(state);
     if (error != KAFKA_NONE)
         return fail_schema_attempt(attempt, error);
-    if (!has_schema_change(call))
+    if (!schema_has_change(call))
         return call->error == SR_OK;
     if (uuid_is_zero(&call->state->leader.topic_id)) {
         error = schema_topic_create(env_of_schema_call(call));
@@ -292,7 +302,7 @@ static bool attempt_schema_operation(struct schema_attempt *attempt, int64_t sin
     if (!run_on_schema_state(call, attempt->operation, state))
         return false;
     attempt->store_error = KAFKA_NONE; /* an old state that has the fixed version will do */
-    return !has_schema_change(call) || commit_unless_overdue(attempt);
+    return !schema_has_change(call) || commit_unless_overdue(attempt);
 }
 
 static bool pause_for_schema_retry(const struct schema_call *call, enum kafka_error error)
@@ -328,6 +338,15 @@ static bool read_path_subject(struct schema_call *call, const struct schema_oper
     if (has_subject && call->subject.length == 0)
         return schema_fail(call, SR_BAD_SUBJECT, "The subject is empty.");
     return true;
+}
+
+/* If the state turns out to be old, a batch repeats all its work while other changes wait. So only those who
+ * may write to the whole registry can change it by a batch. */
+void schema_run_in_batch(struct schema_call *call, const struct schema_operation *operation)
+{
+    if (read_path_subject(call, operation) && schema_require_supported(call) &&
+        run_if_permitted(call, operation) && schema_has_change(call) && require_valid_new_subject(call))
+        schema_require(call, ACL_WRITE, GLOBAL_SUBJECT);
 }
 
 static void end_schema_run(struct schema_call *call)

@@ -10,6 +10,7 @@ enum schema_operation_flag {
     BY_NUMBER = 4,  /* without a leader, a numbered version may come from the last known state */
     BY_CONTENT = 8, /* the response has the id of the version that equals the body */
     COSTLY = 16,    /* no serializer sends it, so the request quota may refuse it */
+    ALONE = 32,     /* no batch may contain it */
 };
 
 struct schema_operation {
@@ -18,9 +19,11 @@ struct schema_operation {
     unsigned flags;
 };
 
-/* The caller has set http, arena, values, query, begun_us and response. */
+/* The caller has set http, method, arena, values, query, begun_us and response. */
 void schema_run(struct schema_call *call, const struct schema_operation *operation);
 /* The first part of that. Returns false unless it has found an id that this broker knows. */
 bool schema_run_from_memory(struct schema_call *call, const struct schema_operation *operation);
+/* Only runs the operation on call->state, and leaves its change in call->records. */
+void schema_run_in_batch(struct schema_call *call, const struct schema_operation *operation);
 
 #endif
