@@ -72,6 +72,15 @@ def the_subjects_of_an_import_share_their_syncs():
     new.stop()
 
 
+def a_registration_waits_for_one_sync():
+    broker = GatedBroker("single", ["penstock.log.dirs.stall.ms=0"]).start()  # or it would stop waiting by itself
+    api = Schemas(broker)
+    api.register("first", '"int"')
+    api.register("second", '"long"')
+    assert broker.expect_turns(lambda: api.register("third", '"float"'), [JOURNAL], background="penstock-last-schema-id") == 3
+    broker.stop()
+
+
 def an_import_is_split_to_fit_the_limits():
     old, new = Broker("large", http=True).start(), Broker("limited", http=True).start()
     source, target = Schemas(old), Schemas(new)
@@ -93,4 +102,4 @@ def an_import_is_split_to_fit_the_limits():
 
 skip_in_memory()
 run(requests_see_earlier_changes_and_end_at_a_failed_one, each_request_needs_its_permission_and_a_change_also_that_for_the_registry,
-    the_subjects_of_an_import_share_their_syncs, an_import_is_split_to_fit_the_limits)
+    the_subjects_of_an_import_share_their_syncs, an_import_is_split_to_fit_the_limits, a_registration_waits_for_one_sync)
