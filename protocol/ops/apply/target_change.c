@@ -27,7 +27,7 @@
 #define LINK_ATTEMPTS          20
 #define LINK_PAUSE_MS          100
 /* A request stays short enough for its timeout. */
-#define REQUEST_STEPS_MAX      250
+#define REQUEST_STEPS_MAX      1000
 #define REQUEST_PARTITIONS_MAX 1000
 
 enum { OPERATION_SET, OPERATION_DELETE }; /* Kafka's ConfigOperation */
@@ -575,11 +575,16 @@ static void report_apply_step(struct apply_target *target, struct apply_step *st
 }
 
 /* Topics with the default number of partitions can together exceed what a request may create. */
-static bool may_succeed_alone(const struct apply_target *target, const struct apply_step *step,
-                              enum kafka_error error)
+static bool may_exceed_request_limit(const struct apply_step *steps, size_t count)
 {
-    return may_lack_other_topic(target, step->changes, error) ||
-           (error == KAFKA_POLICY_VIOLATION && sender_of_step(step->changes) == send_topic_creations);
+    bool has_violation = false;
+
+    for (const struct apply_step *step = steps; step < steps + count; step++) {
+        if (step->error == KAFKA_NONE)
+            return false;
+        has_violation |= step->error == KAFKA_POLICY_VIOLATION;
+    }
+    return has_violation && sender_of_step(steps->changes) == send_topic_creations;
 }
 
 /* Reports the steps, and leaves the outcome in their `error`. Returns false if a response is missing. */
@@ -594,10 +599,16 @@ static bool make_steps(struct apply_target *target, struct apply_step *steps, si
             report_apply_step(target, step, step->has_result ? note_step_result(target, step) : NO_RESPONSE);
         return false;
     }
+    if (count > 1 && may_exceed_request_limit(steps, count)) {
+        for (size_t i = 0; i < count; i++)
+            steps[i] = (struct apply_step){.changes = steps[i].changes, .count = steps[i].count};
+        return make_steps(target, steps, count / 2) &&
+               make_steps(target, steps + count / 2, count - count / 2);
+    }
     for (struct apply_step *step = steps; count > 1 && step < steps + count; step++) {
         enum kafka_error error = note_step_result(target, step);
 
-        step->has_result = !may_succeed_alone(target, step, error);
+        step->has_result = !may_lack_other_topic(target, step->changes, error);
         if (step->has_result)
             report_apply_step(target, step, error);
         has_responses &= error != NO_RESPONSE;

@@ -46,6 +46,16 @@ def linked_topics_are_created_grown_and_deleted_in_a_safe_order():
     broker.stop()
 
 
+def topics_with_too_many_default_partitions_for_one_request_are_split_in_halves():
+    broker = Broker("halves", ["num.partitions=300"], http=True, faults=True).start()
+    broker.fail("pwritev", "__cluster_metadata-0/*.log", "ENOSPC")  # so that no folders are made
+    done = apply(broker, [{"name": name} for name in NAMES], "--execute")
+    assert done.stderr.count("no space left") == len(NAMES), done
+    assert scrape(broker)['penstock_request_seconds_count{api="CreateTopics"}'] == len(NAMES) + 3  # each is validated alone
+    broker.work()
+    broker.stop()
+
+
 def only_a_limit_on_the_size_makes_the_broker_describe_its_disks():
     """It visits all partitions for that, so one such request for each topic would take quadratic time."""
     def descriptions_after(config):
@@ -81,4 +91,4 @@ def topics_that_grow_share_one_list_of_the_groups():
 
 run(the_report_tells_which_changes_of_a_request_were_made, linked_topics_are_created_grown_and_deleted_in_a_safe_order,
     only_a_limit_on_the_size_makes_the_broker_describe_its_disks, topics_that_share_a_description_of_the_disks_get_their_own_warnings,
-    topics_that_grow_share_one_list_of_the_groups)
+    topics_that_grow_share_one_list_of_the_groups, topics_with_too_many_default_partitions_for_one_request_are_split_in_halves)
