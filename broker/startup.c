@@ -84,6 +84,7 @@ static enum pst_status open_broker_metadata(struct broker *broker, struct buf *m
     struct metadata_settings settings = {
         .clock = broker->log_env.clock,
         .files = broker->log_env.files,
+        .syncers = broker->api.syncers,
         .cluster_id = log_manager_cluster_id(broker->api.logs),
         .node_id = broker->api.node_id,
         .default_partitions = (int32_t)broker->options->num_partitions,

@@ -46,7 +46,7 @@ static void help_with_steps(struct worker_job *job)
 void parallel_run(struct workers *workers, unsigned count, void (*step)(void *arg, unsigned index), void *arg)
 {
     struct parallel_steps *steps =
-        count > 1 && workers_thread_count(workers) > 1 ? malloc(sizeof *steps) : NULL;
+        count > 1 && workers != NULL && workers_thread_count(workers) > 1 ? malloc(sizeof *steps) : NULL;
 
     if (steps == NULL) {
         for (unsigned i = 0; i < count; i++)

@@ -8,8 +8,8 @@ struct workers;
 
 /* Calls step(arg, index) for each index below `count`, up to PARALLEL_STEPS_MAX at once, and returns when all
  * have ended. The caller runs step 0, and every step that no worker has begun. So it never waits for a queued
- * job, and may itself be a job of this pool. Without memory, or with a pool of one thread, the steps run in
- * order. Any thread that may block. */
+ * job, and may itself be a job of this pool. Without memory, or with NULL or a pool of one thread, the steps
+ * run in order. Any thread that may block. */
 void parallel_run(struct workers *workers, unsigned count, void (*step)(void *arg, unsigned index),
                   void *arg);
 

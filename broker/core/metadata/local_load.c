@@ -159,6 +159,7 @@ enum pst_status local_open_files(struct local_metadata *local, const struct loca
     const struct metadata_settings *own = &local->md.settings;
     struct local_log_settings settings = {.clock = own->clock,
                                           .files = own->files,
+                                          .syncers = own->syncers,
                                           .dir = own->dir,
                                           .cluster_id = own->cluster_id,
                                           .node_id = own->node_id,

@@ -58,7 +58,8 @@ struct metadata_deleted_topic;
 struct metadata_settings {
     const struct clock *clock;
     const struct file_ops *files;
-    const char *dir; /* the existing log directory that holds, or will hold, METADATA_DIR_NAME */
+    struct workers *syncers; /* NULL: a standalone broker syncs its two copies in turn */
+    const char *dir;         /* the existing log directory that holds, or will hold, METADATA_DIR_NAME */
     const char
         *all_dirs; /* the arguments of `penstock recover`, for the errors of metadata_open; may be NULL */
     const char *cluster_id; /* as in meta.properties */

@@ -80,6 +80,30 @@ def the_topic_stays_if_the_metadata_has_kept_it():
     broker.stop()
 
 
+def a_note_that_a_power_cut_has_torn_deletes_nothing():
+    broker = crash_in_deletion("torn", "pwritev", "__cluster_metadata-0/*.log")
+    note = Path(broker.dir, ".deleting")
+    line = note.read_bytes()
+    for torn in b"", line[:10], line[:-1] + bytes(4096), line[:-1] + bytes(40) + line:
+        note.write_bytes(torn)
+        assert broker.start().client().read_all("t") == [b"v"] * 2
+        broker.lose_power()
+
+
+def a_note_that_a_power_cut_brings_back_deletes_nothing():
+    broker = crash_in_deletion("back", "unlink", "/.deleting")
+    note = Path(broker.dir, ".deleting")
+    line = note.read_bytes()
+    assert "all is well: 0 topics" in broker.start().cli("status")
+    client = broker.client()
+    create(client, "t", partitions=3)
+    append(client, 5)
+    broker.lose_power()
+    note.write_bytes(line)
+    assert broker.start().client().read_all("t") == [b"v"] * 5
+    broker.stop()
+
+
 def a_note_with_another_id_deletes_nothing():
     broker = crash_in_deletion("other", "rename", "/t-[0-2]")
     note = Path(broker.dir, ".deleting")
@@ -89,5 +113,6 @@ def a_note_with_another_id_deletes_nothing():
 
 
 run(the_start_finishes_a_deletion_that_the_metadata_has, the_topic_stays_if_the_metadata_has_kept_it, a_note_with_another_id_deletes_nothing,
+    a_note_that_a_power_cut_has_torn_deletes_nothing, a_note_that_a_power_cut_brings_back_deletes_nothing,
     a_new_topic_does_not_inherit_offsets_from_checkpoints_that_cannot_be_written,
     deleted_records_stay_deleted_if_the_next_deletion_lacks_a_descriptor)

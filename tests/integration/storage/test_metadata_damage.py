@@ -61,6 +61,19 @@ def a_start_repairs_the_log_from_the_second_copy():
     assert "paused" not in broker.text()
 
 
+def a_power_cut_may_leave_the_last_change_in_either_file():
+    """The log and the copy are synced at the same time. tests/sim/test_crash_metadata.c also tears them."""
+    for name in "log", "copy":
+        broker, segment, size, hidden = killed("behind-" + name, keeps_copy=True)
+        behind = segment if name == "log" else Path(broker.dir, COPY)
+        os.truncate(behind, behind.stat().st_size - (segment.stat().st_size - size))
+        for path, content in hidden.items():
+            path.write_bytes(content)
+        broker.lose_power()
+        assert "all is well: 2 topics" in broker.start().cli("status")
+        broker.stop()
+
+
 def a_running_broker_writes_lost_files_again():
     broker = Broker("running").start()
     assert broker.client().create_topic("first")[0] == 0
@@ -192,4 +205,4 @@ run(a_start_repairs_the_log_from_the_second_copy, a_running_broker_writes_lost_f
     a_copy_that_misses_a_change_is_removed_and_reported, damage_without_a_copy_stops_the_start,
     a_torn_append_is_cut_whatever_it_holds, a_shortened_segment_pauses_cleanup_and_opens_no_access,
     a_shortened_segment_stops_a_node_with_users, a_lost_segment_without_a_copy_stops_the_start,
-    a_lost_segment_after_a_snapshot_stops_the_start, access_returns_without_a_restart)
+    a_lost_segment_after_a_snapshot_stops_the_start, access_returns_without_a_restart, a_power_cut_may_leave_the_last_change_in_either_file)

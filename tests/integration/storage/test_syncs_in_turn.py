@@ -20,10 +20,10 @@ SETTINGS = ["offsets.topic.num.partitions=1", "transaction.state.log.num.partiti
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"]
 
 
-def a_new_topic_and_its_first_record_take_four():
+def a_new_topic_and_its_first_record_take_three():
     broker = GatedBroker("first").start()
     client = broker.client()
-    broker.expect_turns(lambda: create(client, "t"), [LOG], [COPY], [ROOT, "t-0/partition.metadata.tmp"])
+    broker.expect_turns(lambda: create(client, "t"), [LOG, COPY], [ROOT, "t-0/partition.metadata.tmp"])
     assert broker.expect_turns(lambda: client.produce("t", batch([b"first"])), ["t-0", "t-0/" + SEGMENT, "t-0/leader-epoch-checkpoint.tmp"]) == (0, 0)
 
     # A power cut may take the name of the epoch file, even after a checkpoint of the recovery point.
@@ -51,12 +51,12 @@ def topics_of_one_request_share_their_syncs():
     broker = GatedBroker("several").start()
     client, names = broker.client(), ["a", "b", "c"]
     broker.expect_turns(lambda: ask(client, "CreateTopics", 2, {"timeoutMs": 60000, "topics": [new_topic(name, 2) for name in names]}),
-                        [LOG], [COPY], [ROOT, *("%s-%d/partition.metadata.tmp" % (name, index) for name in names for index in (0, 1))])
+                        [LOG, COPY], [ROOT, *("%s-%d/partition.metadata.tmp" % (name, index) for name in names for index in (0, 1))])
     growth = {"timeoutMs": 60000, "topics": [{"name": name, "count": 3, "assignments": None} for name in names]}
-    broker.expect_turns(lambda: ask(client, "CreatePartitions", 2, growth), [LOG], [COPY], [ROOT, *(name + "-2/partition.metadata.tmp" for name in names)])
+    broker.expect_turns(lambda: ask(client, "CreatePartitions", 2, growth), [LOG, COPY], [ROOT, *(name + "-2/partition.metadata.tmp" for name in names)])
     assert all(client.produce(name, batch([b"x"]), index) == (0, 0) for name in names for index in range(3))
     broker.expect_turns(lambda: ask(client, "DeleteTopics", 1, {"timeoutMs": 60000, "topicNames": names}),
-                        [".deleting.tmp"], [ROOT], [LOG], [COPY], [ROOT], [ROOT])
+                        [".deleting", ROOT], [LOG, COPY], [ROOT])
     broker.stop()
 
 
@@ -65,7 +65,7 @@ def users_of_one_request_share_their_syncs():
     users = [{"name": "u%d" % number, "mechanism": 1} for number in range(1000)]
     secret = {"iterations": 4096, "salt": b"s" * 16, "saltedPassword": b"p" * 32}
     for request in {"upsertions": [user | secret for user in users], "deletions": []}, {"upsertions": [], "deletions": users}:
-        broker.expect_turns(lambda request=request: ask(broker.client(), "AlterUserScramCredentials", 0, request), [LOG], [COPY])
+        broker.expect_turns(lambda request=request: ask(broker.client(), "AlterUserScramCredentials", 0, request), [LOG, COPY])
     broker.stop()
 
 
@@ -139,6 +139,6 @@ def a_job_takes_one_to_send_and_one_to_accept():
 
 
 skip_in_memory()
-run(a_new_topic_and_its_first_record_take_four, no_first_record_is_acknowledged_if_a_sync_beside_it_fails, topics_of_one_request_share_their_syncs,
+run(a_new_topic_and_its_first_record_take_three, no_first_record_is_acknowledged_if_a_sync_beside_it_fails, topics_of_one_request_share_their_syncs,
     users_of_one_request_share_their_syncs, apply_syncs_once_for_each_kind_of_change, a_transaction_with_offsets_takes_six,
     a_job_takes_one_to_send_and_one_to_accept)

@@ -11,6 +11,7 @@
 #include "common/crc32c.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
+#include "common/os/parallel.h"
 #include "common/os/reserve.h"
 
 #include <dirent.h>
@@ -31,6 +32,7 @@ struct appended_file {
     char path[LOCAL_PATH_BYTES];
     int fd; /* -1: none */
     int64_t bytes;
+    bool is_synced;   /* the last sync has succeeded */
     struct stat seen; /* after the last write */
 };
 
@@ -174,8 +176,8 @@ static enum pst_status open_appended(const struct local_log *log, struct appende
     return file->fd < 0 || fstat(file->fd, &file->seen) != 0 ? pst_status_of_errno(errno) : PST_OK;
 }
 
-static enum pst_status append_and_sync(const struct local_log *log, struct appended_file *file,
-                                       struct str batches)
+static enum pst_status write_appended(const struct local_log *log, struct appended_file *file,
+                                      struct str batches)
 {
     enum pst_status status;
 
@@ -185,12 +187,20 @@ static enum pst_status append_and_sync(const struct local_log *log, struct appen
     /* remove the partial batch, which a restart would treat as a torn tail */
     if (status == PST_NOSPACE && log->files->ftruncate(file->fd, file->bytes) != 0)
         return PST_IO;
-    if (status == PST_OK && log->files->fdatasync(file->fd) != 0)
-        return PST_IO;
     if (status == PST_OK)
         file->bytes += (int64_t)batches.length;
     (void)fstat(file->fd, &file->seen);
     return status;
+}
+
+/* Step 0 is for the segment, and step 1 for the copy. */
+static void sync_appended(void *arg, unsigned step)
+{
+    struct local_log *log = arg;
+    struct appended_file *file = step == 0 ? &log->segment : &log->copy;
+
+    file->is_synced = log->files->fdatasync(file->fd) == 0;
+    (void)fstat(file->fd, &file->seen);
 }
 
 /* A copy that lacks an acknowledged change would pass for a complete one. */
@@ -205,14 +215,18 @@ static void drop_local_copy(struct local_log *log)
 enum pst_status local_log_append(struct local_log *log, struct str batches, int64_t end_offset)
 {
     enum pst_status status;
+    bool is_copied;
 
     if (log->offline)
         return PST_OFFLINE;
-    status = append_and_sync(log, &log->segment, batches);
+    status = write_appended(log, &log->segment, batches);
     if (status != PST_OK)
         return status == PST_NOSPACE ? status : go_offline(log, status);
-    if (log->copy.fd >= 0 &&
-        (!is_as_written(&log->copy) || append_and_sync(log, &log->copy, batches) != PST_OK))
+    is_copied = is_as_written(&log->copy) && write_appended(log, &log->copy, batches) == PST_OK;
+    parallel_run(log->settings.syncers, is_copied ? 2 : 1, sync_appended, log);
+    if (!log->segment.is_synced)
+        return go_offline(log, PST_IO);
+    if (log->copy.fd >= 0 && !(is_copied && log->copy.is_synced))
         drop_local_copy(log);
     log->grown_bytes += (int64_t)batches.length;
     log->end_offset = end_offset;

@@ -10,12 +10,14 @@
 
 struct clock;
 struct local_log;
+struct workers;
 
 /* The pointers are borrowed until local_log_close. */
 struct local_log_settings {
     const struct clock *clock;
     const struct file_ops *files;
-    const char *dir; /* the data directory */
+    struct workers *syncers; /* may be NULL */
+    const char *dir;         /* the data directory */
     const char *cluster_id;
     int32_t node_id;
     int16_t kraft_version;
@@ -36,9 +38,9 @@ bool local_log_is_offline(const struct local_log *log); /* any thread */
 /* Durably records the new epoch in quorum-state and leader-epoch-checkpoint. */
 MUST_CHECK enum pst_status local_log_begin_epoch(struct local_log *log, int32_t epoch);
 
-/* Appends one or more contiguous batches to the log and then to the second copy, and syncs both. A copy that
- * cannot take them is removed. After PST_NOSPACE nothing was appended, and a later attempt may succeed. After
- * PST_IO or PST_OFFLINE the log stays offline. */
+/* Appends one or more contiguous batches to the log and then to the second copy, and syncs both at once. A
+ * copy that cannot take them is removed. After PST_NOSPACE nothing was appended, and a later attempt may
+ * succeed. After PST_IO or PST_OFFLINE the log stays offline. */
 MUST_CHECK enum pst_status local_log_append(struct local_log *log, struct str batches, int64_t end_offset);
 
 /* Stores `content` as the snapshot up to the log end offset, begins a new segment there, deletes the older
