@@ -1023,6 +1023,13 @@ static void the_state_of_a_deleted_topic_stays_as_long_as_its_rounds(void **stat
 
 /* ---- erasing ---- */
 
+static void erase_from_bucket(const struct uuid *id)
+{
+    const struct erased_topic topic = {"t", *id};
+
+    assert_int_equal(bucket_erase_topics(&model.index, "t", &topic, 1, NULL, &model.error), PST_OK);
+}
+
 static void a_segment_that_arrives_after_an_erasure_goes_unless_its_topic_is_back(void **state)
 {
     (void)state;
@@ -1034,8 +1041,7 @@ static void a_segment_that_arrives_after_an_erasure_goes_unless_its_topic_is_bac
         world_recreate_topic(original, 0);
         publish(original);
         assert_int_equal(manifest_index_read(&model.index, &model.error), PST_OK);
-        assert_int_equal(bucket_erase_topic(&model.index, STR_LITERAL("t"), &topic->id, NULL, &model.error),
-                         PST_OK);
+        erase_from_bucket(&topic->id);
         memory_store_put(world_object_key(&topic->id, topic->uploaded.objects).text, STR_LITERAL(""));
         if (is_back)
             publish(copy);
@@ -1075,7 +1081,7 @@ static void an_erasure_deletes_the_packs_of_a_killed_round(void **state)
     publish(original);
     model.round_count = 0;
     assert_int_equal(manifest_index_read(&model.index, &model.error), PST_OK);
-    assert_int_equal(bucket_erase_topic(&model.index, STR_LITERAL("t"), &id, NULL, &model.error), PST_OK);
+    erase_from_bucket(&id);
     assert_int_equal(memory_store_count("c/packs/*"), 2); /* the other topics have parts in these */
     publish(copy);                                        /* if it was only slow, it notices the loss */
     publish(copy);

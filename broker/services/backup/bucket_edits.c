@@ -46,7 +46,11 @@ enum pst_status bucket_forget(const struct manifest_index *index, struct run_id 
 
 /* ---- erasing ----
  * The manifests that named some of the topic's bytes may have expired. So a pack keeps only what other topics
- * use. */
+ * use.
+ *
+ * An erasure that has downloaded a pack before another one has cleared it would upload the other's bytes
+ * again. So a topic's flag object holds the erasure's name while that may upload packs, and is empty
+ * otherwise. An erasure fills its flags, and goes on only if all other flags are empty. */
 
 struct spared_range {
     struct run_id pack;
@@ -71,7 +75,10 @@ struct idle_base_cache {
 struct erasure {
     const struct erasure_workers *workers; /* may be NULL */
     const struct manifest_index *index;
-    const struct uuid *topic_id;
+    const struct erased_topic *topics;
+    size_t topic_count;
+    bool has_filled_flag;  /* one of those topics has had one in a listing */
+    struct tier_key rival; /* a filled flag of another topic, or empty */
     struct store_error *error;
     struct hashmap *erased; /* the ids of the topics that have a flag object */
     pthread_mutex_t lock;   /* guards the next five while the workers run */
@@ -101,7 +108,7 @@ static bool may_run_go_on(const struct manifest_index *index, const struct manif
  * of a run that has ended must go. A run that is in its first round may be packing the topic. Its empty
  * manifest is deleted, so that it uploads its packs again if it is still there. */
 static enum pst_status settle_series(struct erasure *erasure, const struct manifest_series *series,
-                                     struct str topic)
+                                     const struct erased_topic *topic)
 {
     const struct manifest_index *index = erasure->index;
     struct run_id settled = series->last->name.id;
@@ -115,12 +122,12 @@ static enum pst_status settle_series(struct erasure *erasure, const struct manif
             manifest_index_last_of_run(index, settled.run) == series ? INT64_MAX : settled.number;
     else
         status = manifest_index_get(index, series->base, &full, erasure->error);
-    if (status == PST_OK && bucket_manifest_has_topic(&full, erasure->topic_id)) {
+    if (status == PST_OK && bucket_manifest_has_topic(&full, &topic->id)) {
         if (!series->header.is_empty)
             status = store_fail(erasure->error, PST_BUSY,
                                 "delete the topic and wait for the next round, or forget that head",
-                                "the head %s from %s still has the topic %.*s", run_id_text(settled).text,
-                                full.header.host, STR_FORMAT(topic));
+                                "the head %s from %s still has the topic %s", run_id_text(settled).text,
+                                full.header.host, topic->name);
         else if (full.log_count == 0 &&
                  !key_list_add(&erasure->openings,
                                str_of(bucket_manifest_key(index->cluster_id, &full.name).text)))
@@ -345,14 +352,22 @@ static enum pst_status erase_whole_object(struct erasure *erasure, const struct 
 
 static enum pst_status note_erased_topic(struct erasure *erasure, const struct store_entry *entry)
 {
+    bool is_ours = false;
     struct uuid id;
 
-    if (uuid_parse(tier_key_last_part(entry->key), &id) && !topic_set_add(erasure->erased, &id))
-        return manifests_lack_memory(erasure->error);
-    return PST_OK;
+    if (!uuid_parse(tier_key_last_part(entry->key), &id))
+        return PST_OK;
+    for (size_t i = 0; i < erasure->topic_count; i++)
+        is_ours |= uuid_equal(&erasure->topics[i].id, &id);
+    if (entry->size_bytes > 0 && is_ours)
+        erasure->has_filled_flag = true;
+    else if (entry->size_bytes > 0)
+        erasure->rival = tier_key_of("%s", entry->key.at);
+    return topic_set_add(erasure->erased, &id) ? PST_OK : manifests_lack_memory(erasure->error);
 }
 
-/* An erasure flags its topic before it rewrites a pack, so this finds each one that ours may have undone. */
+/* If the user has repeated this erasure while it was still running, the repetition has emptied its flags, and
+ * another erasure may have followed. */
 static enum pst_status refuse_later_flag(struct erasure *erasure, const struct store_entry *entry)
 {
     struct uuid id;
@@ -388,6 +403,57 @@ static enum pst_status run_erasure_step(struct erasure *erasure, struct tier_key
     enum pst_status status = store_list(erasure->index->store, &listing, erasure->error);
 
     return status == PST_OK ? step.status : status;
+}
+
+static enum pst_status write_erased_flags(const struct erasure *erasure, const char *content)
+{
+    const struct manifest_index *index = erasure->index;
+    enum pst_status status = PST_OK;
+
+    for (size_t i = 0; i < erasure->topic_count && status == PST_OK; i++) {
+        struct tier_key key = bucket_topic_flag_key(index->cluster_id, ERASED_FOLDER, &erasure->topics[i].id);
+
+        status = store_put_bytes(index->store, key.text, str_of(content), erasure->error);
+    }
+    return status;
+}
+
+static enum pst_status refuse_beside_rival(const struct erasure *erasure)
+{
+    enum pst_status status;
+    struct buf name;
+
+    buf_init(&name, STORE_KEY_MAX);
+    status =
+        store_get_bytes(erasure->index->store, erasure->rival.text, 0, STORE_TO_END, &name, erasure->error);
+    if (status == PST_OK && name.length > 0)
+        status =
+            store_fail(erasure->error, PST_BUSY,
+                       "wait for its end, or repeat it if it has stopped, and then run this command again",
+                       "the erasure of %.*s has not finished", STR_FORMAT(buf_view(&name)));
+    else if (status == PST_OK || status == PST_NOT_FOUND)
+        status = store_fail(erasure->error, PST_BUSY, "run the command again", "another erasure was running");
+    buf_free(&name);
+    return status;
+}
+
+/* The first listing lets the usual refusal change nothing. Only the second one finds an erasure that begins
+ * at the same time. An erasure that gives way empties its flags, so that two never block each other for good.
+ */
+static enum pst_status begin_erasure(struct erasure *erasure, struct tier_key flags, const char *name)
+{
+    enum pst_status status = run_erasure_step(erasure, flags, note_erased_topic);
+
+    if (status == PST_OK && erasure->rival.text[0] == '\0') {
+        status = write_erased_flags(erasure, name);
+        if (status == PST_OK)
+            status = run_erasure_step(erasure, flags, note_erased_topic);
+    }
+    if (status != PST_OK || erasure->rival.text[0] == '\0')
+        return status;
+    if (erasure->has_filled_flag)
+        status = write_erased_flags(erasure, "");
+    return status == PST_OK ? refuse_beside_rival(erasure) : status;
 }
 
 static enum pst_status run_erasure_tasks(struct erasure *erasure, const char *unit, size_t count,
@@ -436,13 +502,15 @@ static void free_erasure(struct erasure *erasure)
     free(erasure->settled.at);
 }
 
-enum pst_status bucket_erase_topic(const struct manifest_index *index, struct str topic,
-                                   const struct uuid *topic_id, const struct erasure_workers *workers,
-                                   struct store_error *error)
+enum pst_status bucket_erase_topics(const struct manifest_index *index, const char *name,
+                                    const struct erased_topic *topics, size_t count,
+                                    const struct erasure_workers *workers, struct store_error *error)
 {
+    struct tier_key flags = tier_key_of("%s/" ERASED_FOLDER, index->cluster_id);
     struct erasure erasure = {.workers = workers,
                               .index = index,
-                              .topic_id = topic_id,
+                              .topics = topics,
+                              .topic_count = count,
                               .error = error,
                               .erased = hashmap_new(),
                               .lock = PTHREAD_MUTEX_INITIALIZER,
@@ -453,15 +521,14 @@ enum pst_status bucket_erase_topic(const struct manifest_index *index, struct st
     enum pst_status status = has_memory ? PST_OK : manifests_lack_memory(error);
 
     for (size_t i = 0; i < index->series_count && status == PST_OK; i++)
-        status = settle_series(&erasure, &index->series[i], topic);
+        for (size_t k = 0; k < count && status == PST_OK; k++)
+            status = settle_series(&erasure, &index->series[i], &topics[k]);
     if (status == PST_OK)
-        status = bucket_flag_topic(index, ERASED_FOLDER, topic_id, error);
-    if (status == PST_OK)
-        status = run_erasure_step(&erasure, tier_topic_prefix(index->cluster_id, topic, topic_id),
+        status = begin_erasure(&erasure, flags, name);
+    for (size_t i = 0; i < count && status == PST_OK; i++)
+        status = run_erasure_step(&erasure,
+                                  tier_topic_prefix(index->cluster_id, str_of(topics[i].name), &topics[i].id),
                                   erase_whole_object);
-    if (status == PST_OK)
-        status = run_erasure_step(&erasure, tier_key_of("%s/" ERASED_FOLDER, index->cluster_id),
-                                  note_erased_topic);
     if (status == PST_OK)
         status = run_erasure_tasks(&erasure, "rounds", index->count, spare_other_topics);
     for (size_t i = 0; i < erasure.openings.count && status == PST_OK; i++)
@@ -472,8 +539,9 @@ enum pst_status bucket_erase_topic(const struct manifest_index *index, struct st
     if (status == PST_OK)
         status = erase_from_queued_packs(&erasure);
     if (status == PST_OK)
-        status = run_erasure_step(&erasure, tier_key_of("%s/" ERASED_FOLDER, index->cluster_id),
-                                  refuse_later_flag);
+        status = write_erased_flags(&erasure, "");
+    if (status == PST_OK)
+        status = run_erasure_step(&erasure, flags, refuse_later_flag);
     free_erasure(&erasure);
     return status;
 }

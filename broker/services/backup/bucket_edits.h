@@ -20,12 +20,18 @@ struct erasure_workers {
     const void *context;
 };
 
-/* Destroys a deleted topic's records at once: deletes its objects, and overwrites its bytes in the packs with
- * zeros. All rounds stay restorable without it. Returns PST_BUSY if a head still has the topic, or if
- * another erasure has begun meanwhile. Without `workers`, the calling thread sends all requests. */
-MUST_CHECK enum pst_status bucket_erase_topic(const struct manifest_index *index, struct str topic,
-                                              const struct uuid *topic_id,
-                                              const struct erasure_workers *workers,
-                                              struct store_error *error);
+struct erased_topic {
+    const char *name;
+    struct uuid id;
+};
+
+/* Destroys deleted topics' records at once: deletes their objects, and overwrites their bytes in the packs
+ * with zeros. All rounds stay restorable without them. Returns PST_BUSY if a head still has one of the
+ * topics, or if the erasure of another topic is running or was interrupted. `name` is what the user must
+ * erase to repeat this one. Without `workers`, the calling thread sends all requests. */
+MUST_CHECK enum pst_status bucket_erase_topics(const struct manifest_index *index, const char *name,
+                                               const struct erased_topic *topics, size_t count,
+                                               const struct erasure_workers *workers,
+                                               struct store_error *error);
 
 #endif

@@ -6,6 +6,7 @@
 #include "broker/tools/backup/bucket_reads.h"
 #include "broker/tools/backup/bucket_rounds.h"
 #include "client/cli/ops/cli_sender.h"
+#include "common/array.h"
 #include "common/minmax.h"
 #include "common/os/clock.h"
 #include "protocol/ops/part_list.h"
@@ -31,6 +32,9 @@ struct erase_command {
     bool has_new_round; /* it has begun after the command */
     struct erased_part parts[PART_ID_COUNT];
     size_t part_count;
+    struct erased_topic *topics; /* the deleted ones of all parts */
+    size_t topic_count;
+    size_t topic_capacity;
 };
 
 /* ---- waiting for the latest deletions ---- */
@@ -161,25 +165,26 @@ static enum pst_status run_for_erasure(const void *bucket, const char *unit, siz
     return store_fail(error, PST_IO, "run the command again", "the packs still have the topic's records");
 }
 
-static bool erase_topic_with_id(const struct bucket_contents *bucket, const char *name, const struct uuid *id)
+static bool execute_erasure(const struct erase_command *command)
 {
+    const struct bucket_contents *bucket = command->bucket;
+    const struct erasure_workers workers = {run_for_erasure, bucket};
+    struct tier_key key = bucket_topic_flag_key(bucket->cluster_id, ERASED_FOLDER, &command->topics->id);
     struct store_download flag = {.length = STORE_TO_END, .fd = -1};
     struct store_error error;
-    enum pst_status status = bucket_erase_topic(&bucket->index, str_of(name), id,
-                                                &(struct erasure_workers){run_for_erasure, bucket}, &error);
+    enum pst_status status = bucket_erase_topics(&bucket->index, command->name, command->topics,
+                                                 command->topic_count, &workers, &error);
 
     if (status != PST_OK)
         return bucket_fail(bucket, &error);
     /* The download of a new object shows whether the store keeps versions. A sweep may have deleted it. */
-    status = store_get(bucket->store, bucket_topic_flag_key(bucket->cluster_id, ERASED_FOLDER, id).text,
-                       &flag, &error);
+    status = store_get(bucket->store, key.text, &flag, &error);
     return status == PST_OK || status == PST_NOT_FOUND || bucket_fail(bucket, &error);
 }
 
-static bool erase_deleted_topics(const struct erase_command *command, struct erased_part *part)
+static bool choose_deleted_topics(struct erase_command *command, struct erased_part *part)
 {
     const struct bucket_contents *bucket = command->bucket;
-    char id[UUID_TEXT_LENGTH + 1];
 
     for (size_t i = 0; i < part->ids.count; i++) {
         const struct bucket_topic *topic = bucket_find_topic(bucket, &part->ids.at[i]);
@@ -195,10 +200,9 @@ static bool erase_deleted_topics(const struct erase_command *command, struct era
                       part->name);
             return false;
         }
-        if (command->executes && !erase_topic_with_id(bucket, part->name, &part->ids.at[i]))
-            return false;
-        uuid_format(&part->ids.at[i], id);
-        cli_print_done(bucket->cli, command->executes ? "erased" : "would erase", "topicId", id);
+        if (!ARRAY_RESERVE(command->topics, command->topic_capacity, command->topic_count + 1))
+            return bucket_lacks_memory(bucket);
+        command->topics[command->topic_count++] = (struct erased_topic){part->name, part->ids.at[i]};
         part->erased_count++;
     }
     return true;
@@ -250,20 +254,24 @@ static bool erase_all_parts(struct erase_command *command)
 {
     const struct cli *cli = command->bucket->cli;
     struct store_error error;
-    size_t count = 0;
+    char id[UUID_TEXT_LENGTH + 1];
 
     /* An interrupted upload may have records of any topic, even of one that no round has seen. */
     if (command->executes && store_clear_uploads(command->bucket->store, &error) != PST_OK)
         return bucket_fail(command->bucket, &error);
-    for (size_t i = 0; i < command->part_count; i++) {
-        if (!erase_deleted_topics(command, &command->parts[i]))
+    for (size_t i = 0; i < command->part_count; i++)
+        if (!choose_deleted_topics(command, &command->parts[i]))
             return false;
-        count += command->parts[i].erased_count;
-    }
-    if (count == 0) {
+    if (command->topic_count == 0) {
         cli_error(cli, "the bucket has no deleted topic %s; delete the topic, and wait for the next round",
                   command->name);
         return false;
+    }
+    if (command->executes && !execute_erasure(command))
+        return false;
+    for (size_t i = 0; i < command->topic_count; i++) {
+        uuid_format(&command->topics[i].id, id);
+        cli_print_done(cli, command->executes ? "erased" : "would erase", "topicId", id);
     }
     if (!command->executes && !cli->quiet)
         report_record_count(command);
@@ -281,5 +289,6 @@ bool bucket_erase_by_name(struct bucket_contents *bucket, const char *name, bool
 
     for (size_t i = 0; i < command.part_count; i++)
         free(command.parts[i].ids.at);
+    free(command.topics);
     return is_erased;
 }

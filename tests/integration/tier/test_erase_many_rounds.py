@@ -1,4 +1,6 @@
 """An erasure reads every round and rewrites most packs, so it sends its requests in parallel and repeats few downloads."""
+import os
+import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -6,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.copying import WEEK, CopyingBroker
-from tests.harness.penstock import run, wait_for
+from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.stores import HELD, S3Mock
 
 ROUNDS = 24
@@ -105,24 +107,68 @@ def room_for_one_upload_is_enough() -> None:
     store.release()
 
 
-def an_erasure_that_may_have_undone_another_fails() -> None:
-    """Its uploads still have the other topic's records."""
+def start_held_erasure() -> subprocess.Popen:
+    """Returns once the store holds all its uploads, which still have the records of the topic notes."""
     reset_bucket()
     shared = {key for key, content in OBJECTS.items() if is_small_pack(key) and b"intimate" in content}
     store.choose_fault = lambda method, key: HELD if method == "PUT" and is_small_pack(key) else None
+    erasure = subprocess.Popen([os.path.join(BUILD, "penstock"), "bucket", "erase", "-q", store.url, "cards", "--execute", "--parallel", "64"],
+                               env=broker.environment, stderr=subprocess.PIPE, text=True)
+    wait_for(lambda: shared <= {request.key for request in store.requests if request.fault == HELD}, "all uploads")
+    store.choose_fault = None
+    return erasure
+
+
+def an_unfinished_erasure_excludes_others_until_it_is_repeated() -> None:
+    erasure = start_held_erasure()
+    try:
+        before = dict(store.objects)
+        assert "erasure of cards" in broker.look("erase", "notes", "--execute", code=1).errors
+        assert store.objects == before
+    finally:
+        erasure.kill()
+        erasure.communicate()
+        store.release()
+    wait_for(lambda: not any(b"private" in store.objects[key] for key in OBJECTS if is_small_pack(key) and key in store.objects), "the held uploads")
+    assert "erasure of cards" in broker.look("erase", "notes", "--execute", code=1).errors
+    broker.look("erase", "cards", "--execute")
+    broker.look("erase", "notes", "--execute")
+    assert not any(b"intimate" in content for content in store.objects.values())
+    check_erased()
+
+
+def erasures_that_begin_together_do_not_block_each_other_for_good() -> None:
+    """Each has looked for the other's flag before that was stored."""
+    reset_bucket()
+    store.choose_fault = lambda method, key: HELD if method == "PUT" and "/erased/" in key else None
     with ThreadPoolExecutor() as pool:
-        erasure = pool.submit(broker.look, "erase", "cards", "--execute", "--parallel", "64", code=1)
+        commands = [[os.path.join(BUILD, "penstock"), "bucket", "erase", store.url, topic, "--execute"] for topic in ("cards", "notes")]
+        erasures = [pool.submit(subprocess.run, command, env=broker.environment, capture_output=True) for command in commands]
         try:
-            wait_for(lambda: shared <= {request.key for request in store.requests if request.fault == HELD}, "all uploads")
-            store.choose_fault = None
-            broker.look("erase", "notes", "--execute")
+            wait_for(lambda: len({request.key for request in store.requests if request.fault == HELD}) == 2, "both flags")
         finally:
             store.release()
-        assert "another erasure" in erasure.result().errors
+    for erasure, text in zip(erasures, (b"private", b"intimate")):
+        assert erasure.result().returncode == 1 or not any(text in content for content in store.objects.values())
+    broker.look("erase", "notes", "--execute")
+    broker.look("erase", "cards", "--execute")
+    check_erased()
+
+
+def an_erasure_that_may_have_undone_another_fails() -> None:
+    """Its repetition has taken it for interrupted, and so has admitted the other one."""
+    erasure = start_held_erasure()
+    try:
+        broker.look("erase", "cards", "--execute")
+        broker.look("erase", "notes", "--execute")
+    finally:
+        store.release()
+    assert "another erasure" in erasure.communicate()[1] and erasure.returncode == 1
     broker.look("erase", "cards", "--execute")
     assert not any(b"intimate" in content for content in store.objects.values())
     check_erased()
 
 
 run(packs_are_rewritten_in_parallel, a_base_is_not_downloaded_for_each_round, a_refused_upload_fails_the_erasure_and_the_next_one_completes_it,
-    room_for_one_upload_is_enough, an_erasure_that_may_have_undone_another_fails)
+    room_for_one_upload_is_enough, an_unfinished_erasure_excludes_others_until_it_is_repeated,
+    erasures_that_begin_together_do_not_block_each_other_for_good, an_erasure_that_may_have_undone_another_fails)

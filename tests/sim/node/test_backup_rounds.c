@@ -354,13 +354,13 @@ static void a_leader_copies_only_committed_records_and_keeps_them_when_deposed(v
 static void erase_deleted_topic(const char *topic)
 {
     struct manifest_index index = {tiering.writer->publisher.index.store, "c"};
-    struct uuid id = node_topic_id(topic);
+    const struct erased_topic erased = {topic, node_topic_id(topic)};
     struct store_error error;
 
     node_delete_topic(topic);
     assert_int_equal(backup_run_round(tiering.writer, false), PST_OK);
     assert_int_equal(manifest_index_read(&index, &error), PST_OK);
-    assert_int_equal(bucket_erase_topic(&index, str_of(topic), &id, NULL, &error), PST_OK);
+    assert_int_equal(bucket_erase_topics(&index, topic, &erased, 1, NULL, &error), PST_OK);
     manifest_index_free(&index);
 }
 
