@@ -68,9 +68,9 @@ find /var/lib/penstock -mindepth 1 -delete
 rm -r /etc/penstock /etc/cron.d/penstock
 find . -mindepth 1 -maxdepth 1 ! -name build ! -name penstock-settings.tar.gz -exec rm -r {} +
 sed -i 's/^penstock:/another:/' /etc/passwd /etc/group /etc/shadow /etc/gshadow
-unset BACKUP ${!AWS_*}
 """
-# The records, the application's login and the console's must have survived. Cron's command must report a warning as well as a stopped broker.
+# The records, the schema, the queue, the application's login and the console's must have survived.
+# Cron's command must report a warning as well as a stopped broker.
 LAST_CHECKS = r"""
 [ "$(penstock consume orders -o beginning -e | wc -l)" = 3 ]
 [ "$(stat -c '%a %U:%G' /etc/penstock /etc/penstock/penstock.properties | xargs)" = "2750 root:penstock 640 root:penstock" ]
@@ -96,8 +96,11 @@ for headers, status in ({}, 401), ({"Authorization": b"Basic " + base64.b64encod
     console.request("GET", "/api/v1/topics", headers=headers)
     assert console.getresponse().status == status
 END
-echo '"int"' | penstock schemas register sales-value - --type avro
-echo 7 | env -C /tmp/application penstock produce sales -s value=avro -F shop.properties
+as_shop() { env -C /tmp/application penstock "$@" -F shop.properties; }
+echo 7 | as_shop produce prices -s value=avro -X transactional.id=shop-1
+[ "$(as_shop consume prices -o beginning -e -s value=avro | xargs)" = "42 7" ]
+as_shop queues send shipping 'parcel 2'
+[ "$(as_shop queues receive shipping -c 1)" = "parcel 2" ]
 as_cron() { env -i HOME="$HOME" PATH=/usr/bin:/bin sh -c "$(sed -n 's/.* root //p' /etc/cron.d/penstock)"; }
 mail=$(as_cron)
 [ -z "$mail" ]
@@ -140,7 +143,7 @@ def follow(root, package):
         position, = (index + 1 for index, (text, _) in enumerate(steps) if words in text)
         steps[position:position] = added
 
-    insert_after("import Producer", (START_APPLICATION, None))
+    insert_after("queues receive", (START_APPLICATION, None))
     insert_after("tar -czf", (LOSE_MACHINE, None), install)
     script = ("echo " + NEXT_BLOCK).join([STAND_INS, *(as_typed(text, store) for text, _ in steps), LAST_CHECKS])
     output = Path(root, "tmp/output")  # A broker that outlives a failed script would keep a pipe open.
