@@ -33,8 +33,8 @@ def the_chart_names_this_releases_images():
     version = subprocess.check_output([BUILD + "/penstockd", "--version"], text=True).split()[1]
     assert "image: penstock:%s\n" % version in render(PLAIN + "replicas=1")
     assert "image: penstock:%s-controller\n" % version in render(PLAIN + "replicas=3")
-    for page in "develop/testing.md", "operate/kubernetes.md":
-        assert set(re.findall(r"penstock(?::|, version: )(\d+\.\d+\.\d+)", Path(ROOT, "broker/docs", page).read_text())) == {version}, page
+    for page in "broker/docs/develop/testing.md", "broker/docs/operate/kubernetes.md", "conf/helm/README.md":
+        assert set(re.findall(r"penstock(?::|, version: )(\d+\.\d+\.\d+)", Path(ROOT, page).read_text())) == {version}, page
 
 
 def the_chart_sets_a_disk_limit():
