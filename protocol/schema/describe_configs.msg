@@ -6,8 +6,9 @@ message DescribeConfigsRequest request 32 0-4 flexible 4+ {
     }
     IncludeSynonyms bool 1+ default false
     IncludeDocumentation bool 3+ default false
-    # A Penstock extension. Other brokers ignore it.
+    # Penstock extensions. Other brokers ignore them.
     WantsFallbacks bool 4+ tag 1000 ignorable # the synonyms go on to the default, also through options in other units
+    OnlyOwn bool 4+ tag 1001 ignorable # leaves out the settings that a topic, a group or a subscription inherits
 }
 
 message DescribeConfigsResponse response 32 0-4 flexible 4+ {

@@ -46,11 +46,9 @@ static int section_of_item(const struct apply_item *item)
     return item->kind == APPLY_SETTING ? APPLY_TOPIC : (int)item->kind;
 }
 
-int apply_item_compare(const struct apply_item *a, const struct apply_item *b)
+static int compare_item_details(const struct apply_item *a, const struct apply_item *b)
 {
     const int orders[] = {
-        section_of_item(a) - section_of_item(b),
-        str_compare(a->topic, b->topic),
         str_compare(a->entity[0], b->entity[0]),
         str_compare(a->entity[1], b->entity[1]),
         str_compare(a->entity[2], b->entity[2]),
@@ -68,6 +66,15 @@ int apply_item_compare(const struct apply_item *a, const struct apply_item *b)
         if (orders[i] != 0)
             return orders[i];
     return 0;
+}
+
+int apply_item_compare(const struct apply_item *a, const struct apply_item *b)
+{
+    int order = section_of_item(a) - section_of_item(b);
+
+    if (order == 0)
+        order = str_compare(a->topic, b->topic);
+    return order != 0 ? order : compare_item_details(a, b);
 }
 
 static int compare_apply_items(const void *a, const void *b)

@@ -12,12 +12,13 @@
 #define SOURCE_IS_TOPIC    1 /* Kafka's ConfigSource */
 #define TYPE_IS_STRING     2 /* Kafka's ConfigType */
 
-bool apply_target_send(struct apply_target *target, int16_t api_key, int16_t version, void *request,
-                       void *ret_response)
+static bool send_in_versions(struct apply_target *target, int16_t api_key, int16_t version_min,
+                             int16_t version, void *request, void *ret_response)
 {
     const struct outgoing_request outgoing = {.broker = TO_CONTROLLER,
                                               .api_key = api_key,
                                               .version = version,
+                                              .version_min = version_min,
                                               .request = request,
                                               .response = ret_response,
                                               .arena = target->arena};
@@ -27,6 +28,12 @@ bool apply_target_send(struct apply_target *target, int16_t api_key, int16_t ver
         buf_append_text(&target->problem,
                         target->sender->problem != NULL ? target->sender->problem : kafka_error_text(error));
     return error == KAFKA_NONE;
+}
+
+bool apply_target_send(struct apply_target *target, int16_t api_key, int16_t version, void *request,
+                       void *ret_response)
+{
+    return send_in_versions(target, api_key, version, version, request, ret_response);
 }
 
 enum kafka_error apply_target_note_error(struct apply_target *target, enum kafka_error error,
@@ -108,7 +115,7 @@ static bool read_target_settings(struct apply_target *target, const struct apply
 {
     for (size_t next = 0, topic_count = items->count; next < topic_count;) {
         struct describe_configs_request_resource resources[TOPICS_PER_REQUEST];
-        struct describe_configs_request request = {.resources = resources};
+        struct describe_configs_request request = {.resources = resources, .only_own = true};
         struct describe_configs_response response = {0};
         size_t first = next;
 
@@ -123,7 +130,7 @@ static bool read_target_settings(struct apply_target *target, const struct apply
         }
         arena_clear(target->arena);
         if (request.resources_count > 0 &&
-            !apply_target_send(target, API_DESCRIBE_CONFIGS, 3, &request, &response))
+            !send_in_versions(target, API_DESCRIBE_CONFIGS, 3, 4, &request, &response))
             return false;
         for (int32_t i = 0; i < response.results_count; i++) {
             if (apply_target_omits(target, APPLY_TOPIC, response.results[i].error_code))

@@ -167,6 +167,15 @@ def a_full_disk_refuses_the_change() -> None:
     assert own_settings(client, TOPIC, "b") == {}
 
 
+def a_request_can_ask_for_only_the_own_settings() -> None:
+    client, own = broker.client(), {"penstock.ttl.ms": "5", "retention.ms": "9", "errors.deadletterqueue.group.enable": "true"}
+    create(client, "own", own)
+    create(client, "plain")
+    resources = [{"resourceType": TOPIC, "resourceName": name, "configurationKeys": None} for name in ("own", "plain")]
+    results = ask(client, "DescribeConfigs", 4, {"resources": resources, "onlyOwn": True})["results"]
+    assert [{one["name"]: one["value"] for one in result["configs"]} for result in results] == [own, {}]
+
+
 def the_json_api_lists_and_changes_them() -> None:
     assert broker.ask("POST", "/topics", {"name": "j", "settings": {"penstock.ttl.ms": "5"}})[0] == 201
     status, changed = broker.ask("PATCH", "/topics/j/settings", {"set": {"penstock.deliver.to": "c"}, "reset": ["penstock.ttl.ms"], "execute": True})
@@ -178,5 +187,5 @@ def the_json_api_lists_and_changes_them() -> None:
 if __name__ == "__main__":
     broker = RelayBroker("data", SETTINGS).start()
     run(they_are_served_by_a_standalone_broker, they_survive_a_kill_and_end_with_their_topic, a_full_disk_refuses_the_change,
-        the_json_api_lists_and_changes_them)
+        the_json_api_lists_and_changes_them, a_request_can_ask_for_only_the_own_settings)
     broker.stop()

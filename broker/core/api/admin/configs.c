@@ -41,6 +41,7 @@ static bool is_row_listed(const describe_resource *resource, const struct config
 static bool describe_rows(const struct config_sources *sources, const struct metadata_image *image,
                           const describe_resource *resource, size_t spare, describe_result *result)
 {
+    const struct describe_configs_request *request = sources->call->request;
     enum metadata_resource type = (enum metadata_resource)resource->resource_type;
     const struct metadata_configs *own = metadata_configs_find(image, type, resource->resource_name);
     unsigned own_count = own == NULL ? 0 : own->count;
@@ -54,10 +55,13 @@ static bool describe_rows(const struct config_sources *sources, const struct met
 
         if (row->resource != type || !is_config_wanted(resource, str_of(row->name)))
             continue;
-        stored = config_stored(image, row, resource->resource_name);
-        if (str_is_null(stored) &&
-            !row->is_in_kafka) /* another program may have stored an extra setting's name */
+        stored =
+            row->storage == STORAGE_EXTRA ? config_stored(image, row, resource->resource_name) : str_null();
+        /* Another program may also have stored an extra setting's name among the resource's own. */
+        if (str_is_null(stored) && !row->is_in_kafka)
             stored = metadata_config_get(own, str_of(row->name));
+        if (str_is_null(stored) && request->only_own)
+            continue;
         if (is_row_listed(resource, row, stored) &&
             !config_entry_of_row(sources, row, stored, &result->configs[result->configs_count++]))
             return false;
