@@ -42,15 +42,19 @@ struct uuid uuid_random(void)
 
 void uuid_format(const struct uuid *uuid, char text[UUID_TEXT_LENGTH + 1])
 {
-    for (size_t i = 0; i < UUID_TEXT_LENGTH; i++) {
-        size_t bit = i * 6;
-        unsigned pair = (unsigned)uuid->bytes[bit / 8] << 8;
+    const uint8_t *from = uuid->bytes;
 
-        if (bit / 8 + 1 < sizeof uuid->bytes)
-            pair |= uuid->bytes[bit / 8 + 1];
-        text[i] = alphabet[(pair >> (10 - bit % 8)) & 0x3f];
+    for (; from < uuid->bytes + sizeof uuid->bytes - 1; from += 3) {
+        unsigned bits = (unsigned)from[0] << 16 | (unsigned)from[1] << 8 | from[2];
+
+        *text++ = alphabet[bits >> 18];
+        *text++ = alphabet[bits >> 12 & 0x3f];
+        *text++ = alphabet[bits >> 6 & 0x3f];
+        *text++ = alphabet[bits & 0x3f];
     }
-    text[UUID_TEXT_LENGTH] = '\0';
+    *text++ = alphabet[*from >> 2];
+    *text++ = alphabet[*from << 4 & 0x3f];
+    *text = '\0';
 }
 
 bool uuid_parse(struct str text, struct uuid *ret)

@@ -46,17 +46,20 @@ const struct option_row *options_rows(unsigned *ret_count)
 }
 
 static const struct option_row *by_key[ROW_COUNT];
+static const struct option_row *coarser_rows[ROW_COUNT]; /* in the order of `rows` */
 
 static int compare_keys(const void *a, const void *b)
 {
     return strcmp((*(const struct option_row *const *)a)->key, (*(const struct option_row *const *)b)->key);
 }
 
-__attribute__((constructor)) static void sort_keys(void)
+__attribute__((constructor)) static void index_rows(void)
 {
     for (size_t i = 0; i < ROW_COUNT; i++)
         by_key[i] = &rows[i];
     qsort(by_key, ROW_COUNT, sizeof(struct option_row *), compare_keys);
+    for (size_t i = 0; i < sizeof fallbacks / sizeof fallbacks[0]; i++)
+        coarser_rows[options_find(fallbacks[i].key) - rows] = options_find(fallbacks[i].coarser);
 }
 
 const struct option_row *options_find(const char *key)
@@ -71,11 +74,7 @@ const struct option_row *options_find(const char *key)
 
 const struct option_row *options_fallback(const struct option_row *row)
 {
-    for (size_t i = 0; i < sizeof fallbacks / sizeof fallbacks[0]; i++) {
-        if (strcmp(fallbacks[i].key, row->key) == 0)
-            return options_find(fallbacks[i].coarser);
-    }
-    return NULL;
+    return coarser_rows[row - rows];
 }
 
 static int64_t fallback_factor(const struct option_row *row)

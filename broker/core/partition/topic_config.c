@@ -76,7 +76,7 @@ static void resolve_tiering(const struct metadata_configs *own, const struct bro
 static bool is_retention_time_set(const struct metadata_configs *own, const struct broker_options *options)
 {
     return !str_is_null(config_own_value(TOPIC_RETENTION_MS, own)) ||
-           options_is_set_in_any_unit(options, options_find(config_rows[TOPIC_RETENTION_MS].option));
+           options_is_set_in_any_unit(options, config_row_option(&config_rows[TOPIC_RETENTION_MS]));
 }
 
 void topic_config_resolve(const struct metadata_configs *own, const struct broker_options *options,

@@ -180,7 +180,7 @@ static bool lists_own_default(const struct config_row *row)
 bool config_entry_of_row(const struct config_sources *sources, const struct config_row *row,
                          struct str stored, config_entry *ret)
 {
-    const struct option_row *option = row->option == NULL ? NULL : options_find(row->option);
+    const struct option_row *option = config_row_option(row);
     struct buf text;
 
     if (!begin_entry(sources, row->name, row->text == NULL && option != NULL ? option->text : row->text, ret))

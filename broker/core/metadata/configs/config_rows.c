@@ -81,14 +81,30 @@ struct str config_without_brackets(struct str list)
 
 /* ---- values in effect ---- */
 
-int64_t config_option_number(const struct broker_options *options, const char *key)
+/* A start resolves thirty settings of each topic, so a row's option is looked up only once. */
+const struct option_row *config_row_option(const struct config_row *row)
 {
-    const struct option_row *option = options_find(key);
+    static const struct option_row *_Atomic found[CONFIG_COUNT];
+
+    if (row->option == NULL)
+        return NULL;
+    if (found[row - config_rows] == NULL)
+        found[row - config_rows] = options_find(row->option);
+    return found[row - config_rows];
+}
+
+static int64_t current_option_number(const struct broker_options *options, const struct option_row *option)
+{
     const void *field = (const char *)options + option->offset;
 
     if (options_fallback(option) != NULL)
         return options_number(options, option);
     return __atomic_load_n((const int64_t *)field, __ATOMIC_RELAXED);
+}
+
+int64_t config_option_number(const struct broker_options *options, const char *key)
+{
+    return current_option_number(options, options_find(key));
 }
 
 /* An option may mean "never" with any negative number, but a setting only with its minimum. */
@@ -100,7 +116,7 @@ static int64_t default_number(const struct config_row *row, const struct broker_
         str_parse_i64(str_of(row->initial), &number);
         return number;
     }
-    number = config_option_number(options, row->option);
+    number = current_option_number(options, config_row_option(row));
     return max_i64(number, row->min);
 }
 
@@ -174,7 +190,7 @@ void config_format(const struct config_row *row, struct str stored, const struct
     else if (is_whole_number(row))
         buf_printf(out, "%" PRId64, default_number(row, options));
     else
-        options_format(options, options_find(row->option), out);
+        options_format(options, config_row_option(row), out);
 }
 
 /* A number below `least` means no limit. So does a value that is no number, which the broker will refuse. */

@@ -263,8 +263,10 @@ int64_t extra_config_number(const struct metadata_image *image, enum extra_confi
 
 struct str config_stored(const struct metadata_image *image, const struct config_row *row, struct str owner)
 {
-    if (row->storage == STORAGE_EXTRA)
-        return extra_config_stored(image, extra_config_find(row->resource, str_of(row->name)), owner);
+    for (int i = 0; i < EXTRA_CONFIG_COUNT && row->storage == STORAGE_EXTRA; i++) {
+        if (extra_config_rows[i] == row)
+            return extra_config_stored(image, (enum extra_config)i, owner);
+    }
     return metadata_config_get(metadata_configs_find(image, row->resource, owner), str_of(row->name));
 }
 

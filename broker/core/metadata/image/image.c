@@ -200,7 +200,7 @@ const struct metadata_configs *metadata_configs_find(const struct metadata_image
     if (type == METADATA_RESOURCE_BROKER &&
         name.length == 0) /* each lookup of an extra setting asks for these */
         return persistent_map_find(&image->configs,
-                                   str_of_bytes((const char[]){'0' + METADATA_RESOURCE_BROKER, ':'}, 2));
+                                   str_of_bytes((const char[]){METADATA_RESOURCE_BROKER}, 1));
     key = configs_resource_key(type, name, &length);
     BUG_ON(key == NULL); /* the broker cannot work without a few hundred bytes */
     configs = persistent_map_find(&image->configs, str_of_bytes(key, length));

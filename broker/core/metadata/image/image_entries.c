@@ -3,8 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define RESOURCE_TYPE_DIGITS 12u
-
 bool entry_unref(_Atomic unsigned *references)
 {
     return atomic_fetch_sub_explicit(references, 1, memory_order_acq_rel) == 1;
@@ -160,16 +158,14 @@ static void configs_entry_ref(void *value)
 
 char *configs_resource_key(enum metadata_resource type, struct str name, size_t *ret_length)
 {
-    size_t room = RESOURCE_TYPE_DIGITS + name.length + 1;
-    char *key = malloc(room);
-    int digits;
+    char *key = malloc(1 + name.length);
 
     if (key == NULL)
         return NULL;
-    digits = snprintf(key, RESOURCE_TYPE_DIGITS, "%u:", (unsigned)type);
+    key[0] = (char)type;
     if (name.length > 0)
-        memcpy(key + digits, name.at, name.length);
-    *ret_length = (size_t)digits + name.length;
+        memcpy(key + 1, name.at, name.length);
+    *ret_length = 1 + name.length;
     return key;
 }
 

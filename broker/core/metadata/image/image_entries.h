@@ -36,7 +36,7 @@ void topic_entry_ref(void *topic);
 void topic_entry_unref(void *topic);
 struct str topic_entry_id(const void *topic);
 
-/* Returns a resource's key in the config table, such as "2:name". The caller frees it. */
+/* Returns a resource's key in the config table: a byte for its type, and its name. The caller frees it. */
 char *configs_resource_key(enum metadata_resource type, struct str name, size_t *ret_length);
 struct metadata_configs *configs_entry_new(enum metadata_resource type, struct str name, uint64_t change);
 struct metadata_configs *configs_entry_copy(const struct metadata_configs *from, uint64_t change);
