@@ -92,6 +92,8 @@ enum pst_status producer_snapshot_load(struct producer_state *state, const struc
 enum pst_status producer_snapshot_remove(const struct file_ops *files, const char *dir_path, int64_t from,
                                          int64_t to)
 {
+    if (from >= to)
+        return PST_OK;
     return folder_each(dir_path, visit_snapshot,
                        &(struct snapshot_walk){.removes_with = files,
                                                .dir_path = dir_path,
