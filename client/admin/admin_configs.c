@@ -94,11 +94,13 @@ static bool copy_values(struct arena *arena, struct pst_resource_configs *to,
     return true;
 }
 
+/* The search begins at the resource's place in the request, where Penstock has its result. */
 static bool take_resource(struct arena *arena, struct pst_resource_configs *to,
-                          const struct describe_configs_response *response)
+                          const struct describe_configs_response *response, size_t place)
 {
     for (int32_t i = 0; i < response->results_count; i++) {
-        const struct describe_configs_response_result *from = &response->results[i];
+        const struct describe_configs_response_result *from =
+            &response->results[(place + (size_t)i) % (size_t)response->results_count];
 
         if (from->resource_type != to->type || !str_equal_text(from->resource_name, to->name))
             continue;
@@ -151,8 +153,8 @@ static pst_err_t describe_broker_configs(struct pst_client *client, const struct
     code = call_send(client, &call, &reply, error);
     if (code != PST_ERR_NONE)
         return code;
-    for (size_t i = 0; i < count && code == PST_ERR_NONE; i++)
-        if (broker_ids[i] == broker_id && !take_resource(arena, &items[i], reply.message))
+    for (size_t i = 0, place = 0; i < count && code == PST_ERR_NONE; i++)
+        if (broker_ids[i] == broker_id && !take_resource(arena, &items[i], reply.message, place++))
             code = error_set_code(error, PST_ERR_NO_MEMORY);
     reply_free(&reply);
     return code;

@@ -18,7 +18,7 @@
 
 #define BATCH_MAX 200 /* groups in one request, because other requests wait for the coordinator */
 
-/* The groups of one request. A step returns false if it has failed for all of them. */
+/* The groups of one request, sorted by name. A step returns false if it has failed for all of them. */
 struct group_batch {
     struct group_client *client;
     struct group_state *at[BATCH_MAX];
@@ -27,12 +27,29 @@ struct group_batch {
     bool lacks_memory;
 };
 
-/* A response may have its groups in any order. */
+/* Returns the place of the batch's first group whose name is not below `name`. */
+static struct group_state **first_group_from(struct group_batch *batch, struct str name)
+{
+    int32_t low = 0;
+
+    for (int32_t high = batch->count; low < high;) {
+        int32_t middle = (low + high) / 2;
+
+        if (str_compare(batch->names[middle], name) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return batch->at + low;
+}
+
+/* A response may have its groups in any order, and a batch may have a name twice. */
 #define FOR_EACH_ANSWERED(batch, group, answer, answers, id)                                                 \
     for (__typeof__(answers) answer = answers; answer != NULL && answer - (answers) < answers##_count;       \
          answer++)                                                                                           \
-        for (struct group_state **next = (batch)->at, *group; next < (batch)->at + (batch)->count; next++)   \
-            if (group = *next, str_equal(group->name, answer->id))
+        for (struct group_state **next = first_group_from(batch, answer->id), *group;                        \
+             next < (batch)->at + (batch)->count && (group = *next, str_equal(group->name, answer->id));     \
+             next++)
 
 static bool ask_coordinator(struct group_batch *batch, int16_t api_key, int16_t version, int16_t version_min,
                             void *request, void *response)
@@ -337,13 +354,22 @@ static int compare_group_batches(const void *a, const void *b)
                                                    : str_compare(left->type, right->type);
 }
 
+static int compare_batched_groups(const void *a, const void *b)
+{
+    int order = compare_group_batches(a, b);
+
+    return order != 0 ? order
+                      : str_compare((*(struct group_state *const *)a)->name,
+                                    (*(struct group_state *const *)b)->name);
+}
+
 /* Returns false if the arena is full. */
 static bool run_batches(struct group_client *client, struct group_state **groups, size_t count,
                         int32_t size_max, bool (*step)(struct group_batch *batch))
 {
     struct group_batch batch = {client};
 
-    qsort(groups, count, sizeof(struct group_state *), compare_group_batches);
+    qsort(groups, count, sizeof(struct group_state *), compare_batched_groups);
     for (size_t i = 0; i < count && !batch.lacks_memory;) {
         for (batch.count = 0; i < count && batch.count < size_max; i++) {
             if (batch.count > 0 && compare_group_batches(&groups[i], &batch.at[0]) != 0)
