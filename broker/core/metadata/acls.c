@@ -46,7 +46,34 @@ enum pst_status metadata_acl_read(struct str record, struct arena *scratch, stru
     return PST_OK;
 }
 
+/* Returns true if the filter can match only the one ACL that equals it. */
+static bool is_exact(const struct acl *filter)
+{
+    return filter->resource != ACL_ANY && filter->pattern != ACL_ANY && filter->pattern != ACL_MATCH &&
+           filter->operation != ACL_ANY && filter->permission != ACL_ANY && !str_is_null(filter->name) &&
+           !str_is_null(filter->principal) && !str_is_null(filter->host);
+}
+
+/* Returns the name that all matching ACLs have, or a null string. */
+static struct str name_of_matches(const struct acl *filter)
+{
+    return filter->pattern == ACL_MATCH ? str_null() : filter->name;
+}
+
+static bool record_lacks(struct str record, struct str text)
+{
+    return text.length > 0 && memmem(record.at, record.length, text.at, text.length) == NULL;
+}
+
+/* Rules out most records at a tenth of the cost of decoding them. `filter` may be NULL. */
+static bool record_cannot_match(struct str record, const struct acl *filter)
+{
+    return filter != NULL &&
+           (record_lacks(record, name_of_matches(filter)) || record_lacks(record, filter->principal));
+}
+
 struct acl_walk {
+    const struct acl *filter; /* NULL: all ACLs */
     bool (*fn)(void *arg, const struct acl *acl);
     void *arg;
     struct arena *scratch;
@@ -55,20 +82,30 @@ struct acl_walk {
 static bool read_acl(void *arg, void *value)
 {
     const struct acl_walk *walk = arg;
+    struct str record = ((const struct opaque_record *)value)->record;
     struct acl acl;
 
-    return metadata_acl_read(((struct opaque_record *)value)->record, walk->scratch, &acl) == PST_OK &&
-           walk->fn(walk->arg, &acl);
+    if (record_cannot_match(record, walk->filter))
+        return true;
+    if (metadata_acl_read(record, walk->scratch, &acl) != PST_OK)
+        return false;
+    return (walk->filter != NULL && !acl_matches_filter(&acl, walk->filter)) || walk->fn(walk->arg, &acl);
+}
+
+bool metadata_acl_each_match(const struct metadata_image *image, const struct acl *filter,
+                             bool (*fn)(void *arg, const struct acl *acl), void *arg)
+{
+    struct acl_walk walk = {filter, fn, arg, arena_new(SCRATCH_BYTES)};
+    bool whole = walk.scratch != NULL && persistent_map_each(&image->acls, read_acl, &walk);
+
+    arena_free(walk.scratch);
+    return whole;
 }
 
 bool metadata_acl_each(const struct metadata_image *image, bool (*fn)(void *arg, const struct acl *acl),
                        void *arg)
 {
-    struct acl_walk walk = {fn, arg, arena_new(SCRATCH_BYTES)};
-    bool whole = walk.scratch != NULL && persistent_map_each(&image->acls, read_acl, &walk);
-
-    arena_free(walk.scratch);
-    return whole;
+    return metadata_acl_each_match(image, NULL, fn, arg);
 }
 
 static void fill_record(const struct acl *acl, struct access_control_entry_record *ret)
@@ -100,6 +137,19 @@ static struct opaque_record *find_acl(const struct metadata_image *image, const 
     }
     buf_free(&frame);
     return found;
+}
+
+static bool end_acl_walk(void *arg, const struct acl *acl)
+{
+    (void)arg;
+    (void)acl;
+    return false;
+}
+
+bool metadata_has_acl(const struct metadata_image *image, const struct acl *filter)
+{
+    return is_exact(filter) ? find_acl(image, filter) != NULL
+                            : !metadata_acl_each_match(image, filter, end_acl_walk, NULL);
 }
 
 /* ---- creating ---- */
@@ -176,8 +226,9 @@ struct acl_removal {
     struct local_write write;
     const struct metadata_image *image; /* the image before the deletion */
     struct arena *scratch;
-    struct listed_acl *listed; /* all ACLs; decoded when the first filter has to scan them */
+    struct listed_acl *listed; /* sorted by name; decoded when the first filter has to scan the ACLs */
     size_t listed_count;
+    const struct acl *only_filter; /* unless it is NULL, the list may lack ACLs that it does not match */
     unsigned removed_count;
 };
 
@@ -190,14 +241,6 @@ static const char *acl_filter_fault(const struct acl *filter)
         !acl_code_is_known(ACL_FIELD_PERMISSION, filter->permission))
         return "Unknown entryFilter.";
     return NULL;
-}
-
-/* Returns true if the filter can match only the one ACL that equals it. */
-static bool is_exact(const struct acl *filter)
-{
-    return filter->resource != ACL_ANY && filter->pattern != ACL_ANY && filter->pattern != ACL_MATCH &&
-           filter->operation != ACL_ANY && filter->permission != ACL_ANY && !str_is_null(filter->name) &&
-           !str_is_null(filter->principal) && !str_is_null(filter->host);
 }
 
 static void remove_acl(struct acl_removal *removal, const struct opaque_record *opaque)
@@ -216,10 +259,19 @@ static void remove_acl(struct acl_removal *removal, const struct opaque_record *
 static bool list_acl(void *arg, void *value)
 {
     struct acl_removal *removal = arg;
-    struct listed_acl *listed = &removal->listed[removal->listed_count++];
+    struct listed_acl *listed = &removal->listed[removal->listed_count];
+    struct str record = ((const struct opaque_record *)value)->record;
 
+    if (record_cannot_match(record, removal->only_filter))
+        return true;
+    removal->listed_count++;
     listed->opaque = value;
-    return metadata_acl_read(listed->opaque->record, removal->scratch, &listed->acl) == PST_OK;
+    return metadata_acl_read(record, removal->scratch, &listed->acl) == PST_OK;
+}
+
+static int compare_listed_acls(const void *a, const void *b)
+{
+    return str_compare(((const struct listed_acl *)a)->acl.name, ((const struct listed_acl *)b)->acl.name);
 }
 
 static bool list_acls(struct acl_removal *removal)
@@ -228,8 +280,28 @@ static bool list_acls(struct acl_removal *removal)
         return true;
     removal->scratch = arena_new(SCRATCH_BYTES);
     removal->listed = calloc(metadata_acl_count(removal->image) + 1, sizeof *removal->listed);
-    return removal->scratch != NULL && removal->listed != NULL &&
-           persistent_map_each(&removal->image->acls, list_acl, removal);
+    if (removal->scratch == NULL || removal->listed == NULL ||
+        !persistent_map_each(&removal->image->acls, list_acl, removal))
+        return false;
+    qsort(removal->listed, removal->listed_count, sizeof *removal->listed, compare_listed_acls);
+    return true;
+}
+
+/* Sets the range of the list that has this name. A null name selects the whole list. */
+static void find_listed_name(const struct acl_removal *removal, struct str name, size_t *ret_first,
+                             size_t *ret_end)
+{
+    const struct listed_acl *listed = removal->listed, wanted = {.acl.name = name};
+    const struct listed_acl *any =
+        bsearch(&wanted, listed, removal->listed_count, sizeof *listed, compare_listed_acls);
+    size_t first = any == NULL ? 0 : (size_t)(any - listed), end = first;
+
+    while (first > 0 && str_equal(listed[first - 1].acl.name, name))
+        first--;
+    while (end < removal->listed_count && (str_is_null(name) || str_equal(listed[end].acl.name, name)))
+        end++;
+    *ret_first = first;
+    *ret_end = end;
 }
 
 /* Returns false if out of memory. */
@@ -237,15 +309,17 @@ static bool delete_found(struct acl_removal *removal, struct metadata_acl_deleti
                          struct arena *arena)
 {
     unsigned found = 0;
+    size_t first, end;
 
     if (!list_acls(removal))
         return false;
-    for (size_t i = 0; i < removal->listed_count; i++)
+    find_listed_name(removal, name_of_matches(&deletion->filter), &first, &end);
+    for (size_t i = first; i < end; i++)
         found += acl_matches_filter(&removal->listed[i].acl, &deletion->filter);
     deletion->deleted = arena_array(arena, found, sizeof *deletion->deleted);
     if (deletion->deleted == NULL)
         return false;
-    for (size_t i = 0; i < removal->listed_count; i++) {
+    for (size_t i = first; i < end; i++) {
         if (!acl_matches_filter(&removal->listed[i].acl, &deletion->filter))
             continue;
         deletion->deleted[deletion->deleted_count++] = removal->listed[i].acl;
@@ -273,7 +347,8 @@ static void release_deleted(void *arg)
 void metadata_delete_acls(struct metadata *md, struct metadata_acl_deletion *deletions, unsigned count,
                           struct arena *arena, struct metadata_op *op)
 {
-    struct acl_removal removal = {.image = metadata_acquire(md)};
+    struct acl_removal removal = {.image = metadata_acquire(md),
+                                  .only_filter = count == 1 ? &deletions->filter : NULL};
     bool has_memory = arena_on_clear(arena, release_deleted, (void *)(uintptr_t)removal.image) == PST_OK;
 
     if (!has_memory)

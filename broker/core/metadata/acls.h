@@ -12,6 +12,11 @@ size_t metadata_acl_count(const struct metadata_image *image); /* any thread */
  * returns false if `fn` returns false or memory runs out. Any thread. */
 bool metadata_acl_each(const struct metadata_image *image, bool (*fn)(void *arg, const struct acl *acl),
                        void *arg);
+/* The same for the ACLs that match the filter. */
+bool metadata_acl_each_match(const struct metadata_image *image, const struct acl *filter,
+                             bool (*fn)(void *arg, const struct acl *acl), void *arg);
+/* Returns whether an ACL matches the filter. Any thread. */
+bool metadata_has_acl(const struct metadata_image *image, const struct acl *filter);
 
 /* Returns true if the changed record is, or was, an ACL. */
 bool metadata_is_acl(const struct metadata_record_change *change);

@@ -180,18 +180,13 @@ static bool acl_takes_access_away(const struct acl *acl, const struct broker_opt
     return acl->permission == ACL_DENY || options->allow_everyone_if_no_acl_found;
 }
 
-static bool is_other_acl(void *wanted, const struct acl *acl)
-{
-    return !acl_matches_filter(acl, wanted);
-}
-
 /* An ACL that an earlier release has created leaves no more open than before, so it must not stop
  * an upgrade. */
 static bool newly_leaves_access_open(const struct api_env *api, struct acl acl)
 {
     const struct metadata_image *image = metadata_acquire(api->metadata);
     bool is_open = acl_takes_access_away(&acl, api->options) && acl_naming_flaw(&acl) != NULL &&
-                   metadata_acl_each(image, is_other_acl, &acl);
+                   !metadata_has_acl(image, &acl);
 
     metadata_release(image);
     return is_open;

@@ -45,11 +45,9 @@ static bool find_one(void *arg, const struct acl *acl)
 {
     struct found_acls *found = arg;
 
-    if (acl_matches_filter(acl, &found->filter)) {
-        if (found->acls != NULL)
-            found->acls[found->count] = *acl;
-        found->count++;
-    }
+    if (found->acls != NULL)
+        found->acls[found->count] = *acl;
+    found->count++;
     return true;
 }
 
@@ -118,11 +116,11 @@ static void describe_acls(struct call *call)
     struct found_acls found = {.filter = described_filter(call->request)};
 
     CALL_RESPONSE(describe_acls_response, response);
-    if (image == NULL || !metadata_acl_each(image, find_one, &found))
+    if (image == NULL || !metadata_acl_each_match(image, &found.filter, find_one, &found))
         goto fail;
     found.acls = arena_array(call->arena, found.count, sizeof *found.acls);
     found.count = 0;
-    if (found.acls == NULL || !metadata_acl_each(image, find_one, &found))
+    if (found.acls == NULL || !metadata_acl_each_match(image, &found.filter, find_one, &found))
         goto fail;
     qsort(found.acls, found.count, sizeof *found.acls, compare_acls);
     if (!fill_resources(call->arena, &found, &response))

@@ -159,17 +159,9 @@ static bool read_acl_batch(struct http_call *call, struct acl_batch *ret)
     return api_body_end(call) && api_require_cluster(call, ACL_ALTER);
 }
 
-/* Ends the walk at an ACL that equals `arg`. */
-static bool differs_from_acl(void *arg, const struct acl *acl)
-{
-    return !acl_matches_filter(acl, arg);
-}
-
 static bool has_acl_entry(const struct metadata_image *image, const void *acl)
 {
-    struct acl wanted = *(const struct acl *)acl;
-
-    return !metadata_acl_each(image, differs_from_acl, &wanted);
+    return metadata_has_acl(image, acl);
 }
 
 static bool lacks_acl_entry(const struct metadata_image *image, const void *acl)

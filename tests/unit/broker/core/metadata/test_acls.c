@@ -183,6 +183,44 @@ static void filters_delete_what_they_find(void **state)
     assert_int_equal(count_acls(f), 0);
 }
 
+/* The names and principals contain each other, and one name is also a principal. */
+static void filters_with_a_name_find_only_that_name(void **state)
+{
+    struct fixture *f = *state;
+    struct metadata_new_acl acls[] = {
+        {.acl = TOPIC_ACL("pay", "User:a")},  {.acl = TOPIC_ACL("pay", "User:ab")},
+        {.acl = TOPIC_ACL("pay", "User:b")},  {.acl = TOPIC_ACL("pays", "User:a")},
+        {.acl = TOPIC_ACL("pa", "User:pay")}, {.acl = TOPIC_ACL("z", "User:a")}};
+    const struct acl pay = {ACL_ANY, ACL_ANY, ACL_ANY, ACL_ANY, STR_LITERAL("pay")},
+                     nobody = TOPIC_ACL("pay", "User:");
+    struct metadata_acl_deletion deletions[] = {
+        {.filter = pay},
+        {.filter = {ACL_ANY, ACL_ANY, ACL_ANY, ACL_ANY, STR_LITERAL("p")}},
+        {.filter = {ACL_ANY, ACL_ANY, ACL_ANY, ACL_ANY, .principal = STR_LITERAL("User:a")}},
+    };
+
+    for (int is_alone = 0; is_alone < 2; is_alone++) {
+        const struct metadata_image *image;
+
+        create(f, acls, 6);
+        image = metadata_acquire(f->md);
+        assert_true(metadata_has_acl(image, &pay) && metadata_has_acl(image, &acls[1].acl));
+        assert_false(metadata_has_acl(image, &deletions[1].filter) || metadata_has_acl(image, &nobody));
+        metadata_release(image);
+        if (is_alone) {
+            assert_int_equal(delete_by(f, pay), 3);
+            assert_int_equal(delete_by(f, deletions[1].filter), 0);
+            assert_int_equal(delete_by(f, deletions[2].filter), 2);
+        } else {
+            metadata_delete_acls(f->md, deletions, 3, f->arena, metadata_op_new());
+            assert_int_equal(deletions[0].deleted_count, 3);
+            assert_int_equal(deletions[1].deleted_count, 0);
+            assert_int_equal(deletions[2].deleted_count, 3);
+        }
+        assert_int_equal(count_acls(f), 1);
+    }
+}
+
 static void make_many(struct fixture *f, struct metadata_new_acl *acls, unsigned count, const char *prefix)
 {
     for (unsigned i = 0; i < count; i++) {
@@ -256,7 +294,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(entries_are_made_once),         TEST(impossible_entries_are_refused_one_by_one),
         TEST(filters_delete_what_they_find), TEST(requests_have_a_limit),
-        TEST(entries_survive_a_restart),
+        TEST(entries_survive_a_restart),     TEST(filters_with_a_name_find_only_that_name),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
