@@ -129,9 +129,13 @@ static enum pst_status read_scan_slice(struct record_scan *scan)
     scan->is_unstable = scan->reads_uncommitted && status == PST_OK && slice->length_bytes == 0;
     if (scan->is_unstable)
         status = read_scan_view(scan, VIEW_HIGH_WATERMARK);
-    if (status == PST_OK)
-        scan->read_bytes += slice->length_bytes;
-    return status;
+    if (status != PST_OK)
+        return status;
+    scan->read_bytes += slice->length_bytes;
+    if (scan->partition == NULL || !scan->trail.was_cached ||
+        scan->offset < scan->reader.read.offsets.local_start)
+        scan->cold_bytes += slice->length_bytes;
+    return PST_OK;
 }
 
 static enum batch_state state_of_batch(const struct record_scan *scan)

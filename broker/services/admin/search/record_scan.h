@@ -20,6 +20,7 @@ struct record_scan {
     int64_t offset;              /* the next offset to read */
     int64_t end_offset;          /* exclusive */
     uint64_t read_bytes;         /* total read from the log */
+    uint64_t cold_bytes;         /* of those, from a disk, the object store or another broker */
     struct scan_trail trail;
     bool reads_uncommitted; /* may be set after record_scan_begin */
     int64_t store_wait_us;  /* likewise, for store_wait; when it is used up, a download gives PST_BUSY */

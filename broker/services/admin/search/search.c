@@ -473,6 +473,7 @@ static bool read_piece(struct search *search, struct search_source *source, int6
             *offset = scan.offset;
     } while (status == PST_OK && goes_on && record_scan_has_more(&scan) && searched_bytes <= burst_bytes);
     search->read_bytes += scan.read_bytes;
+    search->cold_bytes += scan.cold_bytes;
     all_read_bytes += scan.read_bytes;
     search->throttled = searched_bytes > 0 && http_quota_read(search->call, searched_bytes) > 0;
     source->trail = scan.trail;
@@ -493,7 +494,7 @@ bool search_piece(struct search *search, struct search_source *source, int64_t *
     if (*offset >= end)
         return false;
     while (wait_for_quota(search)) {
-        uint64_t before_bytes = search->read_bytes;
+        uint64_t before_bytes = search->cold_bytes;
         int64_t began_us;
         bool has_more;
 
@@ -502,7 +503,7 @@ bool search_piece(struct search *search, struct search_source *source, int64_t *
         search->piece_until_us = 0;
         search->ends_piece = false;
         has_more = recheck_topic(search) == 0 || read_piece(search, source, offset, end, fn);
-        search_turn_pace(began_us, search->read_bytes - before_bytes);
+        search_turn_pace(began_us, search->cold_bytes - before_bytes);
         search_turn_end(&search->turn);
         if (!decoder_is_waiting(&search->display.decoder))
             return has_more;

@@ -71,6 +71,7 @@ struct search {
     bool denied;            /* the permission or the credentials were revoked */
     bool broke_order;       /* it has sent a match that an unread record may precede */
     uint64_t read_bytes;
+    uint64_t cold_bytes;        /* as in struct record_scan */
     const char *reason;         /* why the search has ended; NULL while it runs */
     struct search_round *round; /* only while it searches in order of time */
     size_t round_bytes;         /* of the round's lines */

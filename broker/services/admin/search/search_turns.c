@@ -103,9 +103,9 @@ void search_turn_end(struct search_turn *turn)
     pthread_mutex_unlock(&lock);
 }
 
-void search_turn_pace(int64_t since_us, uint64_t read_bytes)
+void search_turn_pace(int64_t since_us, uint64_t cold_bytes)
 {
-    int64_t due_us = since_us + (int64_t)read_bytes * 1000000 / SEARCH_BYTES_PER_SECOND;
+    int64_t due_us = since_us + (int64_t)cold_bytes * 1000000 / SEARCH_BYTES_PER_SECOND;
     int64_t wait_us = due_us - clock_monotonic_us(&real_clock);
 
     if (wait_us > 0) /* a throttle */

@@ -79,6 +79,7 @@ enum pst_status slice_read(const struct log_slice *slice, bool was_cold, struct 
 
     trail->segment_base_offset = slice->segment_base_offset;
     trail->next_position = end;
+    trail->was_cached = was_cached;
     trail->next_cached = page_cache_holds(slice->fd, end, SLICE_BYTES);
     if (goes_on && !slice->hot && !trail->next_cached) { /* most scans end within their first slice */
         segment_note_read(slice->segment, end, SLICE_BYTES);

@@ -19,6 +19,7 @@ struct scan_trail {
     int64_t segment_base_offset;
     int64_t next_position; /* in that segment's file; 0 before the first read */
     int64_t drop_from;     /* nothing from here to next_position was cached */
+    bool was_cached;       /* the last slice needed no disk */
     bool next_cached;      /* the following data was already cached, so other readers need it */
 };
 

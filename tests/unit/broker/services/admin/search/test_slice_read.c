@@ -74,6 +74,7 @@ static size_t scan_file(bool is_cached, bool is_old_kernel, unsigned first_count
         buf_reset(&bytes);
         assert_int_equal(slice_read(&slice, !is_cached, &trail, &bytes), PST_OK);
         assert_int_equal(bytes.length, SLICE_BYTES);
+        assert_int_equal(trail.was_cached, is_cached);
         for (size_t at = 0; at < SLICE_BYTES; at += SLICE_STEP_BYTES)
             assert_int_equal(bytes.at[at], (i * SLICE_BYTES + at) / SLICE_STEP_BYTES);
     }
