@@ -59,6 +59,7 @@ struct record_where {
     struct where_term *root;
     unsigned term_count, literal_count;
     bool is_stored; /* it keeps the meaning that its author saw: text is compared as its bytes are */
+    bool has_sql_operator;
     struct str outermost[2][WHERE_TERMS_MAX + 1];
     struct decode_focus focus[2];
     struct buf scratch;
@@ -191,6 +192,7 @@ static struct where_term *parse_where_literal(struct where_parser *parser, struc
 
 static struct where_term *parse_in_list(struct where_parser *parser, struct where_term *term, bool is_negated)
 {
+    parser->where->has_sql_operator = true;
     if (!accept_where(parser, "("))
         return refuse_where(parser, "expected a list, such as ('a', 'b')");
     term->needs_all = is_negated;
@@ -220,6 +222,7 @@ static struct where_term *parse_between(struct where_parser *parser, struct wher
 {
     struct str start = parser->rest;
 
+    parser->where->has_sql_operator = true;
     term->needs_all = !is_negated;
     if (parse_where_literal(parser, term, is_negated ? IS_LESS : IS_GREATER | IS_EQUAL) == NULL)
         return NULL;
@@ -239,6 +242,7 @@ static struct where_term *parse_is_null(struct where_parser *parser, struct wher
     bool is_negated = accept_where(parser, "not");
     struct where_term *opposite;
 
+    parser->where->has_sql_operator = true;
     if (!accept_where(parser, "null"))
         return refuse_where(parser, "expected is null or is not null");
     term->kind = WHERE_EXISTS;
@@ -291,6 +295,7 @@ static struct where_term *parse_comparison(struct where_parser *parser)
         return refuse_where(parser,
                             "a pattern is too expensive to run on every record; use contains, or for a "
                             "prefix key >= 'a' and key < 'b'");
+    parser->where->has_sql_operator |= strcmp(where_operators[i].text, "<>") == 0;
     term->kind = where_operators[i].kind;
     if (term->kind != WHERE_EXISTS && parse_where_literal(parser, term, where_operators[i].outcomes) == NULL)
         return NULL;
@@ -399,6 +404,11 @@ bool record_where_reads_only_key(const struct record_where *where)
             return false;
     }
     return true;
+}
+
+bool record_where_has_sql_operator(const struct record_where *where)
+{
+    return where->has_sql_operator;
 }
 
 bool record_where_reads_header(const struct record_where *where, struct str name)

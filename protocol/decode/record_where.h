@@ -31,6 +31,8 @@ void record_where_set_account(struct record_where *where, struct buf_account *ac
 enum pst_status record_where_test(struct record_where *where, struct decoder *decoder, int32_t partition,
                                   const struct record *record, struct time_check *check);
 bool record_where_reads_only_key(const struct record_where *where);
+/* Returns whether it uses in, between, is or <>. */
+bool record_where_has_sql_operator(const struct record_where *where);
 bool record_where_reads_header(const struct record_where *where, struct str name);
 /* Returns the first field that was missing wherever it was looked for, or a null string. Accepts NULL. */
 struct str record_where_absent_field(const struct record_where *where);

@@ -105,6 +105,22 @@ def records_move_only_when_all_replicas_are_upgraded() -> None:
     assert ask(bed.routes.to(1), "UnregisterBroker", 0, {"brokerId": 9})["errorCode"] == 0
 
 
+def a_condition_needs_brokers_that_know_its_operators() -> None:
+    """Broker 9 registers as 1.0.0 does, which would give the group every record, and then as this release."""
+    def set_filter(text: str) -> tuple:
+        return alter(bed.routes.to(1), GROUP, "picky", {"penstock.share.filter": text})
+
+    earlier = ["penstock.moved.records", "penstock.mirroring"]
+    assert register_absent_broker(9, earlier) == 0
+    bed.wait(lambda: set_filter("key in ('a', '%d')" % now_ms())[0] != 0, "the registration")
+    for text in "key not between 'a' and 'b'", "header.tag is null", ":key = 'a:1' or key <> 'b'":
+        assert "broker 9" in set_filter(text)[1], text
+    assert set_filter("key != 'a <> b' and not header.in exists")[0] == set_filter("tag:in|between")[0] == 0
+    assert register_absent_broker(9, [*earlier, "penstock.sql.conditions"]) == 0
+    bed.wait(lambda: set_filter("key in ('a', 'b')")[0] == 0, "the upgrade")
+    assert ask(bed.routes.to(1), "UnregisterBroker", 0, {"brokerId": 9})["errorCode"] == 0
+
+
 def a_new_leader_does_not_repeat_the_batch_that_the_old_one_has_sent() -> None:
     """The old leader cannot write that the batch has arrived."""
     chain("sent", 1, 2, 3)
@@ -435,7 +451,8 @@ if __name__ == "__main__":
                  each_leader_hides_expired_records_and_each_follower_has_them, any_broker_leads_the_groups_command_to_all_waiting_partitions,
                  the_json_api_of_any_broker_sums_all_waiting_partitions, any_broker_lists_and_changes_scheduled_records,
                  invalid_settings_from_a_controller_hold_the_records, dead_letters_wait_while_the_name_of_their_topic_is_invalid,
-                 records_move_only_when_all_replicas_are_upgraded, a_cycle_from_a_controller_holds_the_records, our_settings_work_with_controllers)
+                 records_move_only_when_all_replicas_are_upgraded, a_condition_needs_brokers_that_know_its_operators,
+                 a_cycle_from_a_controller_holds_the_records, our_settings_work_with_controllers)
     bed = Testbed(1, 120)
     bed.cluster.features[bed.cluster.features.index("share.version=0")] = "share.version=1"
     try:

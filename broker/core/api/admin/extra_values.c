@@ -20,13 +20,29 @@ bool extras_lack_memory(struct metadata_altered_resource *resource)
 }
 
 /* Only a request is checked, so a filter that is stored keeps its meaning. */
-static bool check_new_filter(struct arena *arena, struct extra_change *change, enum extra_config which)
+static bool check_new_filter(const struct extra_changes *changes, struct extra_change *change,
+                             enum extra_config which)
 {
     const struct config_row *row = extra_config_rows[which];
-    const char *advice = row->type == CONFIG_FILTER ? record_selector_advice(change->values[which]) : NULL;
+    struct arena *arena = changes->call->arena;
+    const char *advice;
+    int32_t broker;
 
-    return advice == NULL || extras_refuse(change->resource, KAFKA_INVALID_CONFIG,
-                                           arena_printf(arena, "Configuration %s %s", row->name, advice));
+    if (row->type != CONFIG_FILTER)
+        return true;
+    advice = record_selector_advice(change->values[which]);
+    if (advice != NULL)
+        return extras_refuse(change->resource, KAFKA_INVALID_CONFIG,
+                             arena_printf(arena, "Configuration %s %s", row->name, advice));
+    broker = record_selector_outdated_broker(change->values[which], changes->image);
+    return broker < 0 ||
+           extras_refuse(
+               change->resource, KAFKA_INVALID_CONFIG,
+               arena_printf(
+                   arena,
+                   "Configuration %s uses in, between, is or <>, which broker %d cannot evaluate. "
+                   "Upgrade or unregister that broker, or write the condition with =, !=, <=, >= or exists.",
+                   row->name, broker));
 }
 
 static bool apply_extra_change(struct arena *arena, struct extra_change *change, enum extra_config which,
@@ -173,7 +189,7 @@ bool extras_split(const struct extra_changes *changes, struct extra_change *chan
     for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
         if (!str_equal(before[i], change->values[i])) {
             change->is_changed[i] = true;
-            if (change->values[i].length > 0 && !check_new_filter(arena, change, (enum extra_config)i))
+            if (change->values[i].length > 0 && !check_new_filter(changes, change, (enum extra_config)i))
                 return false;
         }
         if (str_is_null(before[i]) != str_is_null(change->values[i]))

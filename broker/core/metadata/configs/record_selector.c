@@ -1,6 +1,7 @@
 #include "broker/core/metadata/configs/record_selector.h"
 
 #include "broker/core/metadata/configs/config_rows.h"
+#include "broker/core/metadata/image/record.h"
 #include "protocol/decode/record_where.h"
 
 #define PARSING_COST 16u /* of one byte of a condition, in bytes of a work step */
@@ -129,6 +130,24 @@ bool record_selector_reads_only_key(struct str text)
 
     record_selector_close(&selector);
     return reads_only_key;
+}
+
+/* Apache Kafka's brokers have neither feature, and apply no filter at all. */
+int32_t record_selector_outdated_broker(struct str text, const struct metadata_image *image)
+{
+    struct record_selector selector;
+    bool is_understood_by_all = record_selector_open(text, &selector, NULL) == PST_OK &&
+                                (selector.where == NULL || !record_where_has_sql_operator(selector.where));
+
+    record_selector_close(&selector);
+    for (unsigned i = 0; !is_understood_by_all && i < metadata_broker_count(image); i++) {
+        const struct metadata_broker *broker = metadata_broker_at(image, i);
+
+        if (record_broker_has_feature(broker, FEATURE_MOVED_RECORDS) &&
+            !record_broker_has_feature(broker, FEATURE_SQL_CONDITIONS))
+            return broker->id;
+    }
+    return -1;
 }
 
 /* ---- testing ---- */

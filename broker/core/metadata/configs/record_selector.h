@@ -21,6 +21,7 @@
     "the filter cannot be evaluated for a record, whose key is not JSON or needs a schema, or whose key or " \
     "headers are too large"
 
+struct metadata_image;
 struct record;
 struct record_where;
 
@@ -35,6 +36,8 @@ bool record_selector_is_valid(struct str text, struct buf *reason);
 /* For a new value that is valid, but probably not what its author means: returns a static text that continues
  * the setting's name, or NULL. */
 const char *record_selector_advice(struct str text);
+/* Returns a registered broker whose release lacks an operator of this valid text, or -1. */
+int32_t record_selector_outdated_broker(struct str text, const struct metadata_image *image);
 /* Returns true if the text selects either all records of a key or none, and false if that is unknown. */
 bool record_selector_reads_only_key(struct str text);
 

@@ -58,9 +58,11 @@ const void *record_read(struct str value, const struct message_schema *schema, s
 
 /* A broker registers with this feature if it can lead a waiting partition that has moved records. No cluster
  * finalizes it. */
-#define FEATURE_MOVED_RECORDS "penstock.moved.records"
+#define FEATURE_MOVED_RECORDS  "penstock.moved.records"
 /* Likewise if it keeps clients from writing to a copy, and obeys the record that resets producers. */
-#define FEATURE_MIRRORING     "penstock.mirroring"
+#define FEATURE_MIRRORING      "penstock.mirroring"
+/* Likewise if it can evaluate a filter with in, between, is or <>. */
+#define FEATURE_SQL_CONDITIONS "penstock.sql.conditions"
 /* Returns true if the broker's registration names the feature. Returns false if memory runs out. */
 bool record_broker_has_feature(const struct metadata_broker *broker, const char *name);
 

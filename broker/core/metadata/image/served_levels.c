@@ -12,5 +12,6 @@ const struct served_level served_levels[] = {
     {"streams.version", 0, 1},
     {FEATURE_MOVED_RECORDS, 0, 1},
     {FEATURE_MIRRORING, 0, 1},
+    {FEATURE_SQL_CONDITIONS, 0, 1},
 };
 const unsigned served_level_count = sizeof served_levels / sizeof served_levels[0];
