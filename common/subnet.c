@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <string.h>
+#include <strings.h>
 
 /* Consumes the decimal number at the start of *text; leading zeros do not make it octal. Returns -1 if
  * there is no number or it exceeds `max`. */
@@ -82,4 +83,14 @@ bool subnet_contains(const struct subnet *subnet, const struct subnet *address)
     return subnet->address_bytes == address->address_bytes &&
            memcmp(subnet->address, address->address, whole) == 0 &&
            (rest == 0 || (subnet->address[whole] ^ address->address[whole]) >> (8 - rest) == 0);
+}
+
+bool host_is_loopback(const char *host)
+{
+    struct in_addr four;
+    struct in6_addr six;
+
+    return strcasecmp(host, "localhost") == 0 ||
+           (inet_pton(AF_INET, host, &four) == 1 && ntohl(four.s_addr) >> 24 == IN_LOOPBACKNET) ||
+           (inet_pton(AF_INET6, host, &six) == 1 && IN6_IS_ADDR_LOOPBACK(&six));
 }

@@ -22,4 +22,7 @@ bool subnet_of_address(struct str text, struct subnet *ret);
 /* An IPv4 subnet contains no IPv6 address, and vice versa. */
 bool subnet_contains(const struct subnet *subnet, const struct subnet *address);
 
+/* Returns true for localhost and the loopback addresses, without brackets. It resolves no name. */
+bool host_is_loopback(const char *host);
+
 #endif

@@ -6,7 +6,8 @@
 
 #include "common/str.h"
 
-#define QUEUE_TOPIC_SETTING "penstock.queue" /* of a queue's topics: the queue's name */
+#define QUEUE_TOPIC_SETTING "penstock.queue"      /* of a queue's topics: the queue's name */
+#define DELAY_TOPIC_SETTING "penstock.deliver.to" /* of a delay topic: its target */
 #define FILTERED_TOPIC_SETTING                                                                               \
     "penstock.copy.of" /* of a filtered topic: its source, which is no part of it */
 

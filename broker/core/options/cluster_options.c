@@ -2,6 +2,7 @@
 
 #include "broker/core/options/listeners.h"
 #include "common/array_length.h"
+#include "common/subnet.h"
 #include "common/text/properties.h"
 #include "common/text/severity.h"
 #include "common/url.h"
@@ -184,7 +185,7 @@ static bool is_own_server(const struct broker_options *options, struct str serve
     if (!str_list_has(str_of(options->process_roles), STR_LITERAL("controller")) ||
         !read_controller(server, &address))
         return false;
-    return listener_host_is_loopback(address.host) || listener_host_is_wildcard(address.host) ||
+    return host_is_loopback(address.host) || listener_host_is_wildcard(address.host) ||
            listeners_name_host(options->listeners, address.host) ||
            listeners_name_host(options->advertised_listeners, address.host) ||
            (gethostname(machine, sizeof machine - 1) == 0 && strcasecmp(machine, address.host) == 0);

@@ -5,6 +5,7 @@
 #include "broker/core/options/listener_options.h"
 #include "broker/core/options/listener_promises.h"
 #include "common/array_length.h"
+#include "common/subnet.h"
 #include "common/text/severity.h"
 #include "protocol/access/listener_login.h"
 
@@ -171,8 +172,7 @@ static void warn_of_open_listener(const struct broker_options *options,
 
     for (unsigned i = 0; i < listeners->count && (everything || options->allow_everyone_if_no_acl_found);
          i++) {
-        if (listener_host_is_loopback(listeners->at[i].host) ||
-            !listener_is_anonymous(options, &listeners->at[i]))
+        if (host_is_loopback(listeners->at[i].host) || !listener_is_anonymous(options, &listeners->at[i]))
             continue;
         buf_printf(messages,
                    SEVERITY_WARNING

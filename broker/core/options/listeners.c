@@ -81,13 +81,3 @@ bool listener_host_is_wildcard(const char *host)
     return host[0] == '\0' || (inet_pton(AF_INET, host, &four) == 1 && four.s_addr == INADDR_ANY) ||
            (inet_pton(AF_INET6, host, &six) == 1 && IN6_IS_ADDR_UNSPECIFIED(&six));
 }
-
-bool listener_host_is_loopback(const char *host)
-{
-    struct in_addr four;
-    struct in6_addr six;
-
-    return strcasecmp(host, "localhost") == 0 ||
-           (inet_pton(AF_INET, host, &four) == 1 && ntohl(four.s_addr) >> 24 == IN_LOOPBACKNET) ||
-           (inet_pton(AF_INET6, host, &six) == 1 && IN6_IS_ADDR_LOOPBACK(&six));
-}

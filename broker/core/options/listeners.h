@@ -65,7 +65,5 @@ int listeners_find_inter_broker(const struct broker_options *options,
 
 /* Whether the host is "", 0.0.0.0 or ::, in any spelling. */
 bool listener_host_is_wildcard(const char *host);
-/* Whether the host is localhost or a loopback address. */
-bool listener_host_is_loopback(const char *host);
 
 #endif

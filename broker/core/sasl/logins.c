@@ -8,6 +8,7 @@
 #include "broker/core/sasl/sasl_worker.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
+#include "common/subnet.h"
 #include "common/text/severity.h"
 
 #include <stdlib.h>
@@ -178,7 +179,7 @@ static unsigned http_rank(const struct broker_options *options, const struct lis
         rank += 16;
     if (listener->protocol != LISTENER_SSL)
         rank += 8;
-    if (!listener_host_is_loopback(listener->host))
+    if (!host_is_loopback(listener->host))
         rank += 4;
     if (listeners_find_inter_broker(options, listeners) != (int)index)
         rank += 2;

@@ -11,6 +11,7 @@
 #include "common/os/clock.h"
 #include "common/os/logger.h"
 #include "common/os/memory.h"
+#include "common/subnet.h"
 
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
@@ -197,7 +198,7 @@ static void find_peer(struct bufferevent *socket, struct http_peer *ret)
     (void)getpeername(bufferevent_getfd(socket), (struct sockaddr *)&address, &length);
     peer_text(&address, ret->text);
     peer_host(&address, ret->host);
-    ret->is_loopback = listener_host_is_loopback(ret->host);
+    ret->is_loopback = host_is_loopback(ret->host);
 }
 
 /* Simulates a timeout, which makes libevent free the connection in the same turn of its loop. Logs nothing

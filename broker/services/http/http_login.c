@@ -17,6 +17,7 @@
 #include "common/base64.h"
 #include "common/crc32c.h"
 #include "common/os/logger.h"
+#include "common/subnet.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -83,8 +84,8 @@ enum pst_status http_login_rules_read(const struct broker_options *options,
         ret->https_client_auth = TLS_CLIENT_AUTH_NONE;
     ret->needs_no_login = listener_is_anonymous(options, &listeners.at[ret->listener]);
     ret->allows_remote_anonymous =
-        ret->needs_no_login && (options->authorizer_class_name[0] == '\0' ||
-                                !listener_host_is_loopback(listeners.at[ret->listener].host));
+        ret->needs_no_login &&
+        (options->authorizer_class_name[0] == '\0' || !host_is_loopback(listeners.at[ret->listener].host));
     if (options->authorizer_class_name[0] == '\0' && options->http_auth_listener[0] == '\0') {
         for (unsigned i = 0; i < listeners.count; i++)
             ret->has_open_listener |= listener_is_anonymous(options, &listeners.at[i]);

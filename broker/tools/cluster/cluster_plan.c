@@ -4,6 +4,7 @@
 #include "broker/tools/cluster/node_settings.h"
 #include "broker/tools/file_tree.h"
 #include "client/cli/core/node_files.h"
+#include "common/subnet.h"
 #include "protocol/access/listener_login.h"
 
 #include <unistd.h>
@@ -95,7 +96,7 @@ static bool may_replicate_anonymously(const struct cluster_plan *plan)
 static bool is_on_one_machine(const struct node_list *nodes)
 {
     for (unsigned i = 0; i < nodes->count; i++) {
-        if (!node_list_is_loopback(&nodes->at[i]))
+        if (!host_is_loopback(nodes->at[i].host))
             return false;
     }
     return true;

@@ -1,5 +1,6 @@
 #include "client/cli/core/node_list.h"
 
+#include "common/subnet.h"
 #include "protocol/link/address.h"
 
 #include <arpa/inet.h>
@@ -83,12 +84,6 @@ void node_list_put_address(const struct listed_node *node, int offset, struct bu
     buf_printf(to, strchr(node->host, ':') != NULL ? "[%s]:%d" : "%s:%d", node->host, node->port + offset);
 }
 
-bool node_list_is_loopback(const struct listed_node *node)
-{
-    return strcmp(node->host, "localhost") == 0 || strcmp(node->host, "::1") == 0 ||
-           text_starts_with(node->host, "127.");
-}
-
 /* A node listens on all addresses, unless the others reach it through loopback. */
 static void put_node_listeners(const struct node_list *list, unsigned index, const char *protocol,
                                bool advertised, struct buf *to)
@@ -102,7 +97,7 @@ static void put_node_listeners(const struct node_list *list, unsigned index, con
         if (names[offset] == NULL)
             continue;
         buf_printf(to, "%s%s://", offset == CLIENT_PORT ? "" : ",", names[offset]);
-        if (advertised || node_list_is_loopback(node))
+        if (advertised || host_is_loopback(node->host))
             node_list_put_address(node, offset, to);
         else
             buf_printf(to, ":%d", node->port + offset);

@@ -35,7 +35,6 @@ bool node_list_parse(const struct cli *cli, const char *text, int32_t first_id, 
 /* Parses one [ID@]HOST[:PORT].  *node has the defaults; with an id of -1, the text must have one. */
 bool node_list_parse_item(struct str item, struct listed_node *node);
 bool node_list_is_same_address(const struct listed_node *a, const struct listed_node *b);
-bool node_list_is_loopback(const struct listed_node *node);
 /* Appends the HOST:PORT of the port `offset` above the node's own. */
 void node_list_put_address(const struct listed_node *node, int offset, struct buf *to);
 /* Appends the lines in which the nodes' files differ.  `protocol` is the clients' security protocol.  Unless

@@ -3,6 +3,7 @@
 #include "client/cli/core/linked_topics.h"
 #include "client/cli/core/topic_settings.h"
 #include "common/os/clock.h"
+#include "protocol/ops/part_list.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,7 +34,7 @@ static bool expires_by_source_time(const struct pst_resource_configs *settings)
 {
     return !str_equal_text(linked_topic_setting(settings, "message.timestamp.type"), "LogAppendTime") &&
            linked_topic_setting(settings, "penstock.queue").length == 0 &&
-           linked_topic_setting(settings, "penstock.deliver.to").length == 0;
+           linked_topic_setting(settings, DELAY_TOPIC_SETTING).length == 0;
 }
 
 static bool begins_before_time(const struct cli *cli, const char *topic, int64_t time_ms)

@@ -8,6 +8,7 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
+#include "common/subnet.h"
 #include "msg/describe_cluster.h"
 
 #include <arpa/inet.h>
@@ -86,21 +87,13 @@ static const char *first_bootstrap_host(const struct registry_search *search)
     return host_of_address(first);
 }
 
-static bool is_loopback_name(const char *host)
-{
-    struct in_addr address;
-
-    return strcmp(host, "localhost") == 0 || strcmp(host, "::1") == 0 ||
-           (inet_pton(AF_INET, host, &address) == 1 && ntohl(address.s_addr) >> 24 == 127);
-}
-
 static bool is_this_machine(const char *host)
 {
     struct addrinfo *address;
     bool is_bound;
     int fd;
 
-    if (is_loopback_name(host))
+    if (host_is_loopback(host))
         return true;
     if (getaddrinfo(host, NULL, NULL, &address) != 0)
         return false;
@@ -127,7 +120,7 @@ static bool is_host_of_broker(const struct registry_search *search, const char *
         if (str_equal_text(search->cluster->brokers[i].host, host))
             return true;
     return strcmp(host, first_bootstrap_host(search)) == 0 ||
-           (is_loopback_name(host) && has_broker_on_this_machine(search));
+           (host_is_loopback(host) && has_broker_on_this_machine(search));
 }
 
 static bool is_bootstrap_host(const struct registry_search *search, const char *host)
@@ -331,8 +324,7 @@ static bool is_registry_of_cluster(struct registry_search *search, const char *u
     return is_same;
 }
 
-/* Any local user could listen on a port that no broker holds. A broker that names no ports leaves it to the
- * user's URL. */
+/* Any local user could listen on a port that no broker holds. */
 static bool is_port_of_local_broker(const struct registry_search *search, const char *url)
 {
     bool is_held = false;
@@ -348,7 +340,6 @@ static bool is_port_of_local_broker(const struct registry_search *search, const 
                              &reply, &error) != 0)
             continue;
         response = reply.message;
-        is_held = search->is_named && response->node_id < 0;
         for (struct str rest = str_items(response->registry_urls); str_next_item(&rest, &named);)
             is_held |= has_same_port(named, str_of(url));
         reply_free(&reply);
@@ -381,7 +372,7 @@ static bool refuse_password(const char *url)
 
 static bool is_usable_brokers_url(struct registry_search *search, const char *url, bool *ret_needs_login)
 {
-    if (is_loopback_name(host_of_address(str_of(url))) && !has_broker_on_this_machine(search))
+    if (host_is_loopback(host_of_address(str_of(url))) && !has_broker_on_this_machine(search))
         return refuse_registry(true, url,
                                "the broker serves it only to its own machine; change its "
                                "penstock.http.listener%s",
@@ -515,11 +506,11 @@ void cli_list_registries(const struct cli *cli, struct buf *to)
         find_cluster_of_registry(&search)) {
         for (const char *url; (url = next_brokers_url(&search)) != NULL;) {
             bool is_local =
-                !text_starts_with(url, "https://") || is_loopback_name(host_of_address(str_of(url)));
+                !text_starts_with(url, "https://") || host_is_loopback(host_of_address(str_of(url)));
 
             /* Beside a broker with TLS, a plain port is likely to get TLS later, which would outdate the URL.
              */
-            if ((is_local && !is_loopback_name(first_bootstrap_host(&search))) ||
+            if ((is_local && !host_is_loopback(first_bootstrap_host(&search))) ||
                 (search.is_encrypted && !text_starts_with(url, "https://")) ||
                 !may_carry_password(&search, url) || !is_usable_brokers_url(&search, url, &needs_login))
                 continue;

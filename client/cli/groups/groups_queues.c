@@ -4,6 +4,7 @@
 #include "client/cli/groups/groups.h"
 #include "common/json/json_writer.h"
 #include "protocol/error_codes.h"
+#include "protocol/ops/part_list.h"
 #include "protocol/ops/records/ranges.h"
 
 #include <inttypes.h>
@@ -85,7 +86,7 @@ void group_letters_print(const struct group_letters *letters)
 static void note_waiting_topic(void *arg, size_t topic_index, const struct pst_resource_configs *settings)
 {
     struct waiting_topics *waiting = arg;
-    const struct pst_config_value *target = topic_settings_find(settings, "penstock.deliver.to");
+    const struct pst_config_value *target = topic_settings_find(settings, DELAY_TOPIC_SETTING);
     struct waiting_link link = {.topic = &waiting->all->topics[topic_index], .lateness_ms = -1};
 
     if (target != NULL && target->value != NULL && target->value[0] != '\0') {

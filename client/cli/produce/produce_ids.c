@@ -27,7 +27,7 @@ static bool has_topic_setting(const struct cli *cli, const char *name, const cha
 
 bool may_be_delay_topic(const struct cli *cli, const char *name)
 {
-    return has_topic_setting(cli, name, "penstock.deliver.to", NULL, true);
+    return has_topic_setting(cli, name, DELAY_TOPIC_SETTING, NULL, true);
 }
 
 bool is_topic_of_jobs(const struct cli *cli, const char *name)

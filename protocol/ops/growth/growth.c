@@ -20,13 +20,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ARENA_BYTES     (64u << 20)
-#define PATIENCE_US     5000000 /* for new leaders and loading coordinators, and for the search for an id */
-#define PAUSE_US        200000
-#define VALIDATION_MS   10000
-#define POLICY_SETTING  "cleanup.policy"
-#define DELIVER_SETTING "penstock.deliver.to"
-#define ORDER_SETTING   "penstock.share.order"
+#define ARENA_BYTES    (64u << 20)
+#define PATIENCE_US    5000000 /* for new leaders and loading coordinators, and for the search for an id */
+#define PAUSE_US       200000
+#define VALIDATION_MS  10000
+#define POLICY_SETTING "cleanup.policy"
+#define ORDER_SETTING  "penstock.share.order"
 
 enum { GROWTH_RESOURCE_TOPIC = 2, GROWTH_RESOURCE_GROUP = 32 }; /* Kafka's resource types */
 
@@ -112,7 +111,7 @@ static enum kafka_error read_growth_leaders(struct growth_check *check, struct g
 
 static enum kafka_error read_growth_settings(struct growth_check *check, struct growth_topic *topic)
 {
-    struct str keys[] = {STR_LITERAL(POLICY_SETTING), STR_LITERAL(DELIVER_SETTING),
+    struct str keys[] = {STR_LITERAL(POLICY_SETTING), STR_LITERAL(DELAY_TOPIC_SETTING),
                          STR_LITERAL(QUEUE_TOPIC_SETTING), STR_LITERAL(LINK_ENTRY_NAME)};
     struct describe_configs_request_resource resource = {GROWTH_RESOURCE_TOPIC, topic->name, keys,
                                                          sizeof keys / sizeof keys[0]};
@@ -245,7 +244,7 @@ static bool check_waiting_ids(struct growth_check *check, const struct growth_to
     int64_t began_us = clock_monotonic_us(&real_clock);
     enum kafka_error error;
 
-    if (described_setting(topic->settings, DELIVER_SETTING).length == 0)
+    if (described_setting(topic->settings, DELAY_TOPIC_SETTING).length == 0)
         return true;
     *walk = (struct scheduled_walk){.sender = &search.sender,
                                     .arena = arena_new(ARENA_BYTES),

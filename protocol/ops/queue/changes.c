@@ -21,6 +21,7 @@
 #include "msg/delete_groups.h"
 #include "msg/delete_topics.h"
 #include "msg/incremental_alter_configs.h"
+#include "protocol/ops/part_list.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -315,7 +316,7 @@ static void list_topic_settings(const struct queue_attempt *attempt, enum queue_
     } else if (which == QUEUE_DELAYED) {
         offer_part_setting(change, "retention.ms", str_null(), DELAYED_RETENTION_MS);
         if (!change->is_check) /* the target may not exist yet */
-            require_moving_setting(attempt, change, "penstock.deliver.to", attempt->name);
+            require_moving_setting(attempt, change, DELAY_TOPIC_SETTING, attempt->name);
     } else {
         offer_part_setting(change, "retention.ms", queue_rule_text(attempt->rules, QUEUE_DEAD_RETENTION_MS),
                            "-1");

@@ -9,6 +9,7 @@
 #include "msg/find_coordinator.h"
 #include "msg/list_groups.h"
 #include "msg/metadata.h"
+#include "protocol/ops/part_list.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -277,7 +278,7 @@ bool queue_is_complete(const struct queue_parts *parts)
         if (!queue_owns_topic(parts, which))
             return false;
     return queue_state_is(parts, "ready") &&
-           str_equal(queue_part_value(&parts->at[QUEUE_DELAYED], "penstock.deliver.to"), parts->name);
+           str_equal(queue_part_value(&parts->at[QUEUE_DELAYED], DELAY_TOPIC_SETTING), parts->name);
 }
 
 /* A setting may have a value that its rule would not take. */

@@ -6,6 +6,7 @@
 #include "protocol/ops/queue/parts.h"
 
 #include "msg/metadata.h"
+#include "protocol/ops/part_list.h"
 
 /* ---- conditions ---- */
 
@@ -30,8 +31,6 @@ bool subscription_is_shown(const struct queue_rules *given, const struct queue_r
 
 /* ---- the link ---- */
 
-#define DELAY_TARGET_SETTING "penstock.deliver.to"
-
 struct source_link {
     struct str problem;
     struct str target;   /* null unless it is a delay topic */
@@ -42,7 +41,7 @@ struct source_link {
 static bool read_source_link(struct queue_client *client, struct str topic, struct source_link *ret)
 {
     struct str keys[] = {STR_LITERAL(LINK_ENTRY_NAME), STR_LITERAL(LINK_PROBLEMS_KEY),
-                         STR_LITERAL(LINK_UNCONFIRMED_KEY), STR_LITERAL(DELAY_TARGET_SETTING)};
+                         STR_LITERAL(LINK_UNCONFIRMED_KEY), STR_LITERAL(DELAY_TOPIC_SETTING)};
     struct describe_configs_request_resource resource = {.resource_type = QUEUE_RESOURCE_TOPIC,
                                                          .resource_name = topic,
                                                          .configuration_keys = keys,
@@ -59,7 +58,7 @@ static bool read_source_link(struct queue_client *client, struct str topic, stru
         const struct describe_configs_response_resource_result *entry = &response.results->configs[i];
 
         ret->is_unconfirmed |= str_equal_text(entry->name, LINK_UNCONFIRMED_KEY);
-        if (str_equal_text(entry->name, DELAY_TARGET_SETTING))
+        if (str_equal_text(entry->name, DELAY_TOPIC_SETTING))
             ret->target = str_items(entry->value);
         if (link_entry_split(entry->name, entry->value, fields) &&
             str_equal_text(fields[LINK_ENTRY_DIRECTION], "in") &&

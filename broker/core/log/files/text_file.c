@@ -41,28 +41,30 @@ void text_file_free(struct buf *text)
     buf_free(text);
 }
 
-enum pst_status text_file_save(const struct file_ops *files, const char *dir_path, const char *name,
-                               struct buf *text)
+typedef enum pst_status file_writer_fn(const struct file_ops *files, const char *path, struct str content);
+
+static enum pst_status write_and_free_text(file_writer_fn *writer, const struct file_ops *files,
+                                           const char *dir_path, const char *name, struct buf *text)
 {
     enum pst_status status = text->status;
     char path[PATH_BYTES];
 
     if (status == PST_OK)
-        status = file_replace(files, path_join(path, dir_path, name), buf_view(text));
+        status = writer(files, path_join(path, dir_path, name), buf_view(text));
     text_file_free(text);
     return status;
+}
+
+enum pst_status text_file_save(const struct file_ops *files, const char *dir_path, const char *name,
+                               struct buf *text)
+{
+    return write_and_free_text(file_replace, files, dir_path, name, text);
 }
 
 enum pst_status text_file_prepare(const struct file_ops *files, const char *dir_path, const char *name,
                                   struct buf *text)
 {
-    enum pst_status status = text->status;
-    char path[PATH_BYTES];
-
-    if (status == PST_OK)
-        status = file_prepare_replacement(files, path_join(path, dir_path, name), buf_view(text));
-    text_file_free(text);
-    return status;
+    return write_and_free_text(file_prepare_replacement, files, dir_path, name, text);
 }
 
 enum pst_status text_file_save_at_start(const struct file_ops *files, const char *data_dir, const char *name,

@@ -8,6 +8,7 @@
 #include "broker/services/http/context.h"
 #include "broker/services/http/http_login.h"
 #include "common/json/json_writer.h"
+#include "common/subnet.h"
 
 /* Unlike listeners_check, this function includes the listeners of the node's controller. */
 static bool read_all_listeners(const struct broker_options *options, struct listener_addresses *ret)
@@ -81,7 +82,7 @@ static void put_listeners(const struct broker_options *options, unsigned anonymo
     for (const struct listener_address *listener = all.at; listener < all.at + all.count; listener++) {
         if (listener->name[0] != '\0')
             put_listener(to, listener->name, (anonymous & (1u << (listener - all.at))) == 0,
-                         listener_host_is_loopback(listener->host), true);
+                         host_is_loopback(listener->host), true);
     }
     put_open_listener_of_controllers(options, to);
     json_close(to, ']');
