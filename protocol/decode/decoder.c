@@ -176,6 +176,18 @@ bool record_schema_id(const struct record *record, enum record_part part, struct
     return true;
 }
 
+static bool is_likely_frame(const struct schema_frame *frame)
+{
+    return frame->is_in_header || (frame->id[0] == 0 && load_be32(frame->id + 1) < USUAL_SCHEMA_ID_MAX);
+}
+
+bool record_has_likely_schema(const struct record *record, enum record_part part)
+{
+    struct schema_frame frame;
+
+    return read_schema_frame(record, part, &frame) && is_likely_frame(&frame);
+}
+
 static ALWAYS_INLINE bool find_schema_frame(const struct decoder *decoder, const struct record *record,
                                             enum record_part part, struct schema_frame *ret)
 {
@@ -442,6 +454,7 @@ static bool decode_with_schema(const struct decoding *it, const struct schema_fr
     const struct schema *schema = slot == NULL ? NULL : slot->schema;
 
     it->result->has_schema = true;
+    it->result->may_be_number = !frame->is_in_header && frame->id[0] == 0 && frame->payload.length == 3;
     it->result->schema = slot != NULL ? slot->id : copy_schema_id(frame->id);
     if (wanted == DECODE_JSON || (wanted == DECODE_AUTO && schema != NULL && schema->kind == SCHEMA_JSON)) {
         decode_json(it, frame->payload);
@@ -533,11 +546,15 @@ static void guess_format(const struct decoding *it, struct str bytes)
     }
 }
 
-/* Numbers and UUIDs often begin with a zero byte too. */
-static bool may_be_no_frame(const struct schema_frame *frame, struct str bytes)
+/* Numbers and UUIDs often begin with a zero byte too. But a filter would silently pass over a record that was
+ * wrongly taken for a number, so it gets the schema's problem if it needs fields or the registry has failed.
+ */
+static bool may_be_no_frame(const struct decoding *it, const struct schema_frame *frame)
 {
-    return !frame->is_in_header &&
-           (bytes.length == 8 || frame->id[0] != 0 || load_be32(frame->id + 1) >= USUAL_SCHEMA_ID_MAX);
+    if (!is_likely_frame(frame))
+        return true;
+    return it->result->may_be_number && (it->focus == NULL || it->part == RECORD_KEY ||
+                                         !(it->focus->needs_fields || it->result->is_registry_problem));
 }
 
 /* Apicurio's Confluent-compatible API need not number schemas by these IDs, so a lookup could find a wrong
@@ -565,7 +582,7 @@ void decoder_run(struct decoder *decoder, const struct record *record, enum reco
     buf_reset_to(it.to, KEPT_BYTES_MAX);
     if (find_schema_frame(decoder, record, part, &frame)) {
         if (decode_with_schema(&it, &frame) && ret->problem != NULL && format == DECODE_AUTO &&
-            may_be_no_frame(&frame, bytes)) {
+            may_be_no_frame(&it, &frame)) {
             *ret = (struct decoded){.format = DECODE_RAW};
             guess_format(&it, bytes);
         }

@@ -54,7 +54,10 @@ static inline struct str bytes_of_part(const struct record *record, enum record_
 void subject_of_topic(struct str topic, enum record_part part, char subject[SCHEMA_SUBJECT_BYTES]);
 /* Finds the schema ID in a header or before the data. Returns false if there is none, as with null. */
 bool record_schema_id(const struct record *record, enum record_part part, struct schema_id *ret);
-/* Reads the value of such a header. Returns false if it begins with no ID or GUID. */
+/* Stricter than record_schema_id, which accepts most binary data that begins with 0 or 1: registries count
+ * from 1, and serializers put GUIDs only into headers. */
+bool record_has_likely_schema(const struct record *record, enum record_part part);
+/* Reads the value of a header with a schema ID. Returns false if it begins with no ID or GUID. */
 bool schema_id_of_header(struct str value, struct schema_id *ret);
 /* Returns the name of that header. */
 static inline struct str schema_header_name(enum record_part part)
@@ -73,6 +76,7 @@ struct decoded {
     bool is_registry_problem;  /* the registry has failed to supply the schema, so the data may be good */
     bool needs_registry;       /* the problem is that the decoder has no registry */
     bool has_schema;
+    bool may_be_number; /* the schema's ID and the data together have the eight bytes of an int64 */
     struct schema_id schema;
     struct str type_name;           /* of the Avro or Protobuf type; may be null */
     const struct avro_schema *avro; /* not NULL if `json` is one whole Avro value */
@@ -83,6 +87,7 @@ struct decoded {
 struct decode_focus {
     struct str text;          /* if not null: only this text, and the caller has not found it in the bytes */
     const struct str *fields; /* if not NULL: only these outermost fields; a null string ends the list */
+    bool needs_fields;        /* of the value, so it is not guessed to be a number if it may have a schema */
 };
 
 struct decoder {

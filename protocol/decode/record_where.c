@@ -275,6 +275,8 @@ static struct where_term *parse_comparison(struct where_parser *parser)
 
     if (term == NULL || problem != NULL)
         return term == NULL ? NULL : refuse_where(parser, problem);
+    if (term->field.source == FIELD_OF_VALUE && term->field.path.count > 0)
+        parser->where->focus[RECORD_VALUE].needs_fields = true;
     advance_where(parser, 0);
     if (accept_where(parser, "is"))
         return parse_is_null(parser, term);

@@ -9,8 +9,9 @@
 
 #define TIME_TEXT_BYTES 64
 #define OTHER_UNIT_MIN                                                                                       \
-    "10000000"        /* a date without dashes, or seconds; three hours after 1970 in milliseconds */
-#define MINUTE_END 16 /* in 2024-05-01T13:00 */
+    "10000000"       /* a date without dashes, or seconds; three hours after 1970 in milliseconds */
+#define YEAR_END   4 /* in 2024-05-01T13:00 */
+#define MINUTE_END 16
 
 static struct time_value time_of_ms(int64_t ms)
 {
@@ -52,15 +53,12 @@ static bool spells_number(struct str text)
     return json_numbers_compare(text, text, &order);
 }
 
-/* A year, a month or an hour is no instant, but its text is in order with the times that begin with it. */
-static bool is_start_of_time(struct str text)
+static bool has_only_characters_of_times(struct str text)
 {
-    static const char form[] = "0000-00-00T00";
-
-    for (size_t i = 0; i < text.length && i < sizeof form - 1; i++)
-        if (form[i] != (isdigit((unsigned char)text.at[i]) ? '0' : text.at[i]))
+    for (size_t i = 0; i < text.length; i++)
+        if (!isdigit((unsigned char)text.at[i]) && memchr("-:.+ TZ", text.at[i], 7) == NULL)
             return false;
-    return text.length == 4 || text.length == 7 || text.length == 13;
+    return true;
 }
 
 /* A relative time needs its unit here, because '+47' begins a telephone number. */
@@ -80,8 +78,15 @@ const char *where_literal_flaw(const struct where_literal *literal, enum field_s
 
     if (source == FIELD_OF_PARTITION || source == FIELD_OF_OFFSET)
         return spells_number(literal->text) ? NULL : "expected a number";
-    if (source != FIELD_OF_TIMESTAMP || literal->is_time ||
-        (json_numbers_compare(literal->text, STR_LITERAL(OTHER_UNIT_MIN), &order) && order < 0))
+    if (literal->is_time)
+        return NULL;
+    if (source != FIELD_OF_TIMESTAMP)
+        return literal->orders_times && literal->text.length > YEAR_END &&
+                       literal->text.at[YEAR_END] == '-' && has_only_characters_of_times(literal->text)
+                   ? "expected a whole date or time, such as '2024-05-01' or '2024-05-01T13:00'; to select "
+                     "by text, use matches"
+                   : NULL;
+    if (json_numbers_compare(literal->text, STR_LITERAL(OTHER_UNIT_MIN), &order) && order < 0)
         return NULL;
     return "expected a time in quotes, such as '2024-05-01T13:00+02:00' or '-1h', or milliseconds since 1970";
 }
@@ -124,12 +129,12 @@ static bool read_field_time(const struct where_literal *literal, enum field_sour
     return true;
 }
 
-/* The order of the bytes of a time and of another text says nothing. A plain date may still select the texts
- * that begin with one, such as 2024-05-01/order-7. */
+/* The order of the bytes of a time and of another text says nothing. But a year is in order with the times,
+ * and a plain date with the texts that begin with one, such as 2024-05-01/order-7. */
 static bool is_time_beside_text(const struct where_literal *literal, struct str text)
 {
     if (!literal->is_time)
-        return literal->orders_times && !is_start_of_time(literal->text) &&
+        return literal->orders_times && !(literal->text.length == YEAR_END && spells_number(literal->text)) &&
                read_written_time(text, &(struct time_value){0});
     return literal->orders_times && !spells_number(literal->text) &&
            !(literal->text.length == 10 && begins_with_date(literal->text) && begins_with_date(text));

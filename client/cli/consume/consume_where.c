@@ -17,7 +17,7 @@ static void open_filter_decoder(struct decoder *decoder, const struct deserializ
 {
     decoder_init(decoder, chosen->decoder.cache, NO_REGISTRY);
     decoder->proto_topics = chosen->decoder.proto_topics;
-    /* A short value with a schema could pass for a number, and would then silently lack every field. */
+    /* Most values are JSON, so one is decoded only if the expression cannot test its bytes. */
     decoder->formats[RECORD_VALUE] = DECODE_RAW;
     for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++)
         if (chosen->names[part] != NULL)
@@ -51,9 +51,10 @@ int consume_where_open(struct consume *consume)
 
 static const char *explain_untested(struct decoder *decoder, const struct record *record)
 {
+    const struct decode_focus focus = {.needs_fields = true};
     struct decoded decoded;
 
-    decoder_run(decoder, record, RECORD_VALUE, NULL, &decoded);
+    decoder_run(decoder, record, RECORD_VALUE, &focus, &decoded);
     if (decoded.problem == NULL)
         decoder_run(decoder, record, RECORD_KEY, NULL, &decoded);
     return decoded.problem != NULL ? decoded.problem : "it is not JSON, or too large for the expression";
@@ -100,13 +101,6 @@ static enum pst_status test_with_schemas(struct consume *consume, const struct p
     if (consume->deserializers.names[RECORD_VALUE] == NULL && record_has_likely_schema(record, RECORD_VALUE))
         decoder->formats[RECORD_VALUE] = DECODE_AUTO;
     status = test_decoded_record(consume->filter, message->partition, record);
-    if (decoder->formats[RECORD_VALUE] != chosen && status == PST_NOT_FOUND && record->value.length == 8) {
-        struct decoded decoded;
-
-        decoder_run(decoder, record, RECORD_VALUE, NULL, &decoded);
-        status =
-            decoded.has_schema ? status : PST_INVALID; /* without its schema, it has passed for a number */
-    }
     if (status != PST_OK && status != PST_NOT_FOUND)
         report_untested(consume, message, record);
     decoder->formats[RECORD_VALUE] = chosen;

@@ -251,15 +251,14 @@ static const char *unpack_as_kcat(const char *pack, struct str rest, struct buf 
 }
 
 /* Some 64-bit numbers begin with the ID of a real schema, which may even fit their last three bytes. */
-static bool is_number_like_schema(struct deserializers *it, const char *topic, struct str bytes,
-                                  enum record_part part, const struct decoded *decoded)
+static bool is_number_like_schema(struct deserializers *it, const char *topic, enum record_part part,
+                                  const struct decoded *decoded)
 {
     struct schema_query query = {.id = decoded->schema, .wants_subjects = true};
     struct schema *schema;
     bool is_of_topic = false;
 
-    if (bytes.length != 8 || memcmp(bytes.at, query.id.bytes, 5) != 0 || it->decoder.cache == NULL ||
-        str_is_null(decoded->json))
+    if (!decoded->may_be_number || it->decoder.cache == NULL || str_is_null(decoded->json))
         return false;
     subject_of_topic(str_of(topic), part, query.subject);
     schema = schema_cache_fetch(it->decoder.cache, &query);
@@ -279,7 +278,7 @@ static void deserialize_part(struct deserializers *it, const char *topic, const 
     buf_reset(text);
     decoder_run(&it->decoder, record, part, NULL, &ret->decoded);
     if (it->is_by_default[part] &&
-        (!ret->decoded.has_schema || is_number_like_schema(it, topic, bytes, part, &ret->decoded)))
+        (!ret->decoded.has_schema || is_number_like_schema(it, topic, part, &ret->decoded)))
         ret->decoded = (struct decoded){.format = DECODE_RAW};
     if (!str_is_null(ret->decoded.json))
         json_append_one_line(text, ret->decoded.json);
@@ -315,15 +314,6 @@ struct record record_of_message(const struct pst_message *message)
                            .key = str_of_bytes(message->key, message->key_bytes),
                            .value = str_of_bytes(message->value, message->value_bytes),
                            .raw_headers = str_of_bytes(message->raw_headers, message->raw_headers_bytes)};
-}
-
-bool record_has_likely_schema(const struct record *record, enum record_part part)
-{
-    struct str bytes = bytes_of_part(record, part);
-    struct schema_id id;
-
-    return record_schema_id(record, part, &id) &&
-           (load_be16(id.bytes) == 0 || bytes.length < 5 || memcmp(bytes.at, id.bytes, 5) != 0);
 }
 
 /* Returns how long it has waited for schemas. */

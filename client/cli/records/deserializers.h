@@ -65,9 +65,6 @@ void deserializers_close(struct deserializers *it);
 
 /* Borrows the message's bytes. */
 struct record record_of_message(const struct pst_message *message);
-/* Stricter than record_schema_id, which accepts most binary data that begins with 0 or 1: registries count
- * from 1, and serializers put GUIDs only into headers. */
-bool record_has_likely_schema(const struct record *record, enum record_part part);
 /* For a table: returns the decoded key or value, which is valid until the next call, or else its bytes.
  * `topic` is the one for which the record was written. Also works if nothing is to be decoded. */
 struct str deserializers_show(struct deserializers *it, const char *topic, int32_t partition,

@@ -7,13 +7,14 @@ static bool has_reason_text(struct str text, struct str wanted)
 
 static enum letter_verdict explain_undecided_letter(struct letter_filter *filter, const struct record *record)
 {
+    const struct decode_focus focus = {.needs_fields = true};
     struct decoded decoded;
 
     filter->problem = "the test takes too long";
     if (filter->check != NULL && filter->check->is_over)
         return LETTER_FAILS;
     for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++) {
-        decoder_run(filter->decoder, record, part, NULL, &decoded);
+        decoder_run(filter->decoder, record, part, &focus, &decoded);
         filter->problem = decoded.problem;
         if (decoded.is_registry_problem || decoded.needs_registry)
             return LETTER_FAILS;
@@ -21,32 +22,19 @@ static enum letter_verdict explain_undecided_letter(struct letter_filter *filter
     return LETTER_IS_UNTESTABLE;
 }
 
-/* DECODE_AUTO takes eight bytes for a number, which would silently lack every field. */
-static bool is_avro_like_number(struct str value)
-{
-    return value.length == 8 && memcmp(value.at, "\0\0\0", 3) == 0 && (value.at[3] != 0 || value.at[4] != 0);
-}
-
 static enum letter_verdict test_letter_record(struct letter_filter *filter, int32_t partition,
                                               const struct record *record)
 {
-    enum decode_format *format = &filter->decoder->formats[RECORD_VALUE], chosen = *format;
-    enum letter_verdict verdict;
     enum pst_status status;
 
-    if (chosen == DECODE_AUTO && is_avro_like_number(record->value))
-        *format = DECODE_AVRO;
     if (!decoder_is_ready(filter->decoder, record))
         decoder_fetch(filter->decoder);
     if (filter->check != NULL)
         filter->check->total_bytes = 0;
     status = record_where_test(filter->where, filter->decoder, partition, record, filter->check);
     if (status == PST_OK || status == PST_NOT_FOUND)
-        verdict = status == PST_OK ? LETTER_MATCHES : LETTER_DIFFERS;
-    else
-        verdict = explain_undecided_letter(filter, record);
-    *format = chosen;
-    return verdict;
+        return status == PST_OK ? LETTER_MATCHES : LETTER_DIFFERS;
+    return explain_undecided_letter(filter, record);
 }
 
 enum letter_verdict letter_filter_test(struct letter_filter *filter, const struct redrive_item *item,

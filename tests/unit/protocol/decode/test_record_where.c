@@ -10,6 +10,9 @@
     "\"007\","                                                                                               \
     "\"a b\":1,\"offset\":1,\"notes\":2,\"at\":\"2024-05-01T13:00:00Z\",\"items\":[{\"n\":1},{\"n\":5}]}"
 
+#define EXPECTED_DATE                                                                                        \
+    "expected a whole date or time, such as '2024-05-01' or '2024-05-01T13:00'; to select by text, use "     \
+    "matches"
 #define EXPECTED_TIME                                                                                        \
     "expected a time in quotes, such as '2024-05-01T13:00+02:00' or '-1h', or milliseconds since 1970"
 #define EXPECTED_TIME_RANGE "timestamp is not text; compare it with >, < or between"
@@ -100,6 +103,28 @@ static void lists_ranges_and_null_work_as_in_sql(void **state)
                ORDER, PST_NOT_FOUND);
 }
 
+/* 1,700,000,000 as an int64 is also the schema ID 101 and three bytes. */
+static void a_value_that_may_have_a_schema_does_not_lack_all_fields(void **state)
+{
+    const struct record record = {.value = STR_LITERAL("\0\0\0\0\x65\x53\xf1\0")};
+    char reason[FILTER_REASON_BYTES];
+    struct record_where *where;
+    struct decoder decoder;
+
+    (void)state;
+    assert_int_equal(record_where_parse(STR_LITERAL("n = 1 or value > 5"), &where, reason), PST_OK);
+    decoder_init(&decoder, NULL, "no registry");
+    assert_int_equal(record_where_test(where, &decoder, 0, &record, NULL), PST_INVALID);
+    decoder.formats[RECORD_VALUE] = DECODE_INT64;
+    assert_int_equal(record_where_test(where, &decoder, 0, &record, NULL), PST_OK);
+    record_where_free(where);
+    assert_int_equal(record_where_parse(STR_LITERAL("value > 5"), &where, reason), PST_OK);
+    decoder.formats[RECORD_VALUE] = DECODE_AUTO;
+    assert_int_equal(record_where_test(where, &decoder, 0, &record, NULL), PST_OK);
+    decoder_free(&decoder);
+    record_where_free(where);
+}
+
 static void times_are_compared_as_instants(void **state)
 {
     const char *times =
@@ -131,12 +156,12 @@ static void a_time_is_not_ordered_against_other_text(void **state)
     (void)state;
     expect_all((const char *[]){"java = '2024-05-01T10:00Z'", "sql = '2024-05-01T10:00Z'",
                                 "go = '2024-05-01T10:00:00.5Z'", "id between '2024-05-01' and '2024-05-02'",
-                                "tel between '+47' and '+48'", "at > '2024-04'", "at < '2024-05-01T11'",
-                                "mail != '2024-05-01'", "id > '2024-05-01/a'", NULL},
+                                "tel between '+47' and '+48'", "mail != '2024-05-01'", "id > '2024-05-01/a'",
+                                "id != '2024-5-1'", "id contains '2024-05'", NULL},
                texts, PST_OK);
     expect_all((const char *[]){"java > '2024-05-01T11:00Z'", "sql > '-1h'", "mail > '-1h'", "id > '-1h'",
                                 "none < '2024-05-01'", "mail not between '2024-05-01' and '2024-05-02'",
-                                "at < '2024-4-1'", "at < 'yesterday'", "at > '2024-02-30'", NULL},
+                                "at < 'yesterday'", NULL},
                texts, PST_NOT_FOUND);
 }
 
@@ -243,6 +268,9 @@ static void mistakes_are_located(void **state)
          "where: at \"'now' and '-1h'\": no value lies between these; write the lower one first"},
         {"a is 5", "where: at \"5\": expected is null or is not null"},
         {"partition in (1, true)", "where: at \"true)\": expected a number"},
+        {"at < '2024-5-1'", "where: at \"'2024-5-1'\": " EXPECTED_DATE},
+        {"at > '2024-04'", "where: at \"'2024-04'\": " EXPECTED_DATE},
+        {"at between '2024-02-01' and '2024-02-30'", "where: at \"'2024-02-30'\": " EXPECTED_DATE},
         {"timestamp > 1714568400", "where: at \"1714568400\": " EXPECTED_TIME},
         {"timestamp > 1714568400.5", "where: at \"1714568400.5\": " EXPECTED_TIME},
         {"timestamp < 20240501", "where: at \"20240501\": " EXPECTED_TIME},
@@ -270,6 +298,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(comparisons_are_exact),
         cmocka_unit_test(lists_ranges_and_null_work_as_in_sql),
+        cmocka_unit_test(a_value_that_may_have_a_schema_does_not_lack_all_fields),
         cmocka_unit_test(times_are_compared_as_instants),
         cmocka_unit_test(a_time_is_not_ordered_against_other_text),
         cmocka_unit_test(a_search_finds_escaped_text),
