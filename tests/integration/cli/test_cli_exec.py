@@ -198,17 +198,24 @@ def a_lock_is_extended_even_while_the_output_is_full():
     assert penstock("queues receive locked -e --ack accept") == b""
 
 
-def an_expired_lock_is_reported():
-    queue("frozen", 1, "--lock 1s --backoff 1ms")
+def errors_after_an_expired_lock(name, status):
+    queue(name, 1, "--lock 1s --backoff 1ms")
     with contextlib.ExitStack() as closed:
-        with running("queues receive frozen -c 1" + executing("%s; %s" % (PRINT, closed.enter_context(gate("frozen"))))) as process:
+        script = "%s; %s; exit %d" % (PRINT, closed.enter_context(gate(name)), status)
+        with running("queues receive %s -c 1" % name + executing(script)) as process:
             next_line(process.stdout)
             process.send_signal(signal.SIGSTOP)
-            with gate("successor") as wait, running("queues receive frozen" + executing("%s; %s" % (PRINT, wait))) as successor:
+            with gate(name + "-successor") as wait, running("queues receive " + name + executing("%s; %s" % (PRINT, wait))) as successor:
                 assert next_line(successor.stdout) == b"0\n"
                 process.send_signal(signal.SIGCONT)
                 closed.close()
-                assert process.wait(SECONDS) == 1 and b"may run again" in process.stderr.read()
+                assert process.wait(SECONDS) == 1
+                return process.stderr.read()
+
+
+def an_expired_lock_is_reported():
+    assert b"may run again" in errors_after_an_expired_lock("frozen", 0)
+    assert b"an acknowledgement failed" in errors_after_an_expired_lock("frozen-and-failed", 3)
 
 
 def the_last_output_is_the_reason_of_a_dead_letter():
