@@ -14,12 +14,14 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 /* A slice this close to the log end is assumed to be in the page cache. */
 #define HOT_TAIL_BYTES      (16u * 1024 * 1024)
 
 #define SMALLEST_PAGE_BYTES 4096
+#define TINY_BATCH_BYTES    1024 /* one read of a page costs less than a read for each such header */
 #define CHECK_STEP_BYTES    (256 << 10)
 #define WARM_AHEAD_BYTES    (1 << 20)
 #define DENSE_SPACING_BYTES 8192 /* between index entries; twice the default of index.interval.bytes */
@@ -157,6 +159,30 @@ static const char *unreadable_reason(const struct segment *segment, int64_t posi
            "read: check the file with Kafka's kafka-dump-log.sh before you delete it";
 }
 
+/* The header at *position has just been read, so the rest of its page is cached. Moves toward `offset` along
+ * the headers there. Any failure is left to the scan. */
+static void scan_rest_of_page(const struct scan_start *origin, int64_t offset, int64_t *position,
+                              struct record_batch_info *batch)
+{
+    uint8_t page[SMALLEST_PAGE_BYTES];
+    int64_t from = *position + batch->size_bytes;
+    int64_t to = min_i64((*position / SMALLEST_PAGE_BYTES + 1) * SMALLEST_PAGE_BYTES, origin->size_bytes);
+    struct iovec part = {page, (size_t)(to - from)};
+    struct record_batch_info next;
+
+    if (to - from < RECORD_BATCH_HEADER_BYTES ||
+        preadv2(origin->segment->fd, &part, 1, from, RWF_NOWAIT) != to - from)
+        return;
+    for (int64_t at = from; batch->last_offset < offset && to - at >= RECORD_BATCH_HEADER_BYTES;
+         at += next.size_bytes) {
+        if (record_batch_read_header(page + (at - from), RECORD_BATCH_HEADER_BYTES, &next) != PST_OK ||
+            next.base_offset <= batch->last_offset || next.size_bytes > origin->size_bytes - at)
+            return;
+        *position = at;
+        *batch = next;
+    }
+}
+
 /* Scans from an index position to the batch that holds `offset`, or to the next batch if the log has a gap
  * there. Returns PST_AGAIN if a truncation may be the cause of a failure. */
 static enum pst_status scan_to(const struct scan_start *origin, int64_t offset, bool wait,
@@ -193,6 +219,8 @@ static enum pst_status scan_to(const struct scan_start *origin, int64_t offset, 
         }
         if (status != PST_OK)
             return status;
+        if (batch.last_offset < offset && batch.size_bytes <= TINY_BATCH_BYTES)
+            scan_rest_of_page(origin, offset, &position, &batch);
     }
     *ret_position = position;
     *ret_batch_bytes = batch.size_bytes;
@@ -225,13 +253,20 @@ static int64_t last_position_before(struct log *log, const struct scan_start *or
     struct scan_start end = *origin;
     uint32_t batch_bytes;
     int64_t position;
+    bool is_in_tail;
 
     *status = PST_OK;
     if (end_offset >= origin->next_offset || end_offset >= origin->log_end)
         return origin->size_bytes;
     pthread_mutex_lock(&log->state_lock);
-    end.position = max_i64(origin->position, segment_find(origin->segment, end_offset - 1));
+    /* The first batch that waits for a sync or for a follower is usually one of the last. */
+    is_in_tail = origin->segment == log_active(log) && origin->truncations == log->truncations &&
+                 find_in_tail(log, end_offset, &end);
+    if (!is_in_tail)
+        end.position = max_i64(origin->position, segment_find(origin->segment, end_offset - 1));
     pthread_mutex_unlock(&log->state_lock);
+    if (is_in_tail)
+        return end.position;
     end.is_recent = is_recent_offset(log, end_offset);
     *status = scan_to(&end, end_offset, wait, &position, &batch_bytes);
     if (*status == PST_EOF) { /* the whole segment is below end_offset */

@@ -214,6 +214,7 @@ static void a_damaged_base_offset_does_not_hide_the_batch_before_it(void **state
 
 static _Atomic ino_t uncached_inode; /* a read that waits resets it */
 static char txn_index_path[PATH_BYTES];
+static _Thread_local unsigned read_calls;
 
 /* Reads bypass file_ops, so these take the place of the C library's functions. */
 ssize_t cold_preadv2(int fd, const struct iovec *parts, int count, off_t position,
@@ -226,6 +227,7 @@ ssize_t cold_preadv2(int fd, const struct iovec *parts, int count, off_t positio
     struct stat info;
 
     (void)count;
+    read_calls++;
     if (uncached_inode != 0 && fstat(fd, &info) == 0 && info.st_ino == uncached_inode) {
         errno = EAGAIN;
         if ((flags & RWF_NOWAIT) != 0)
@@ -307,6 +309,66 @@ static void a_missing_or_short_transaction_index_ends_the_retries(void **state)
     }
 }
 
+/* ---- small batches ---- */
+
+enum { SMALL_BATCHES = 200 };
+
+/* Returns the size of each. */
+static uint32_t open_with_small_batches(struct log_fixture *fixture)
+{
+    static const struct batch_spec spec = {.count = 1, .value_bytes = 100, .timestamp_ms = FIXTURE_NOW_MS};
+
+    log_fixture_init(fixture);
+    log_fixture_open(fixture, true, 0);
+    for (int i = 0; i < SMALL_BATCHES; i++)
+        log_fixture_append(fixture, &spec);
+    return (uint32_t)(log_size_bytes(fixture->log) / SMALL_BATCHES);
+}
+
+static void small_batches_are_found_with_few_reads(void **state)
+{
+    struct log_fixture fixture;
+    uint32_t batch_bytes = open_with_small_batches(&fixture);
+
+    (void)state;
+    for (int64_t offset = 0; offset < SMALL_BATCHES; offset++) {
+        read_calls = 0;
+        assert_int_equal(position_of(&fixture, offset), offset * batch_bytes);
+        assert_in_range(read_calls, 0, 6);
+    }
+    log_fixture_free(&fixture);
+}
+
+static void an_end_among_the_last_batches_is_found_without_a_read(void **state)
+{
+    struct log_fixture fixture;
+    uint32_t batch_bytes = open_with_small_batches(&fixture);
+    struct log_slice slice;
+
+    (void)state;
+    read_calls = 0;
+    assert_int_equal(log_fixture_read(fixture.log, SMALL_BATCHES - 5, SMALL_BATCHES - 2, 65536, &slice),
+                     PST_OK);
+    assert_int_equal(slice.length_bytes, 3 * batch_bytes);
+    assert_int_equal(read_calls, 0);
+    segment_unref(slice.segment);
+    log_fixture_free(&fixture);
+}
+
+static void a_scan_of_small_batches_stops_at_a_lowered_base_offset(void **state)
+{
+    static const uint8_t zero[8];
+    struct log_fixture fixture;
+    uint32_t batch_bytes = open_with_small_batches(&fixture);
+    struct log_slice slice;
+
+    (void)state;
+    assert_int_equal(pwrite(fixture.log->segments[0]->fd, zero, sizeof zero, 5 * batch_bytes), sizeof zero);
+    assert_int_equal(position_of(&fixture, 4), 4 * batch_bytes);
+    assert_int_equal(log_read(fixture.log, 5, SMALL_BATCHES, 1, true, &slice), PST_CORRUPT);
+    log_fixture_free(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -316,6 +378,9 @@ int main(void)
         cmocka_unit_test(a_damaged_base_offset_does_not_hide_the_batch_before_it),
         cmocka_unit_test(a_worker_opens_and_loads_the_transaction_index),
         cmocka_unit_test(a_missing_or_short_transaction_index_ends_the_retries),
+        cmocka_unit_test(small_batches_are_found_with_few_reads),
+        cmocka_unit_test(an_end_among_the_last_batches_is_found_without_a_read),
+        cmocka_unit_test(a_scan_of_small_batches_stops_at_a_lowered_base_offset),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
