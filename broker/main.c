@@ -21,6 +21,7 @@
 #include "protocol/health_report.h"
 
 #include <errno.h>
+#include <event2/event.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <pthread.h>
@@ -271,6 +272,15 @@ static void note_settings_files(const struct broker *broker, const struct broker
     buf_free(&paths);
 }
 
+/* libevent calls calloc about 15 times for an HTTP request, and glibc's calloc bypasses the thread's cache of
+ * freed blocks. Once it has been given these functions, libevent uses malloc instead. */
+static void keep_libevent_from_calloc(void)
+{
+#ifdef EVENT_SET_MEM_FUNCTIONS_IMPLEMENTED
+    event_set_mem_functions(malloc, realloc, free);
+#endif
+}
+
 /* `started` is a copy of the options as they were at startup. The broker does not change it. */
 static int run_daemon(struct broker_options *options, const struct broker_options *started, int argc,
                       char **argv)
@@ -282,6 +292,7 @@ static int run_daemon(struct broker_options *options, const struct broker_option
     bool served, has_wrong_options;
 
     buf_init(&messages, MESSAGES_BYTES_MAX);
+    keep_libevent_from_calloc();
     raise_descriptor_limit();
     apply_logger(options);
     status = node_check_options(options, &messages);

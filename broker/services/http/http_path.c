@@ -24,10 +24,11 @@ bool http_path_matches(struct str path, const char *pattern, struct arena *arena
 {
     unsigned count = 0;
     size_t at = 0;
-    const char *last = pattern + strlen(pattern);
 
-    if (last > pattern && last[-1] != '}' && (path.length == 0 || path.at[path.length - 1] != last[-1]))
-        return false;
+    for (size_t end = strlen(pattern), left = path.length; end > 0 && pattern[end - 1] != '}'; end--) {
+        if (left == 0 || path.at[--left] != pattern[end - 1])
+            return false;
+    }
     while (*pattern != '\0') {
         size_t from = at;
 
