@@ -5,6 +5,7 @@
 #include "common/hashmap.h"
 #include "common/os/completion.h"
 #include "common/os/file_ops.h"
+#include "common/os/mapped_copy.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -15,6 +16,7 @@
 #define LONE_PART_BYTES    (PACK_BYTES / 2) /* a larger part is a pack of its own, and is sent from its file */
 #define LONE_MOVED_BYTES   (1 << 20) /* likewise for a part that moves, so that no neighbor moves it again */
 #define BUFFERED_BYTES_MAX (3 * PACK_BYTES)
+#define POPULATED_BYTES    (64u << 10) /* a multiple of the page size */
 
 struct pack_upload {
     struct worker_job job;
@@ -100,6 +102,15 @@ static uint8_t *map_pack(void)
     return bytes == MAP_FAILED ? NULL : bytes;
 }
 
+/* One call for the pages of a large part costs less than a fault for each. Older kernels refuse it. */
+static void populate_pack(const struct open_pack *pack, size_t part_bytes)
+{
+    size_t from = pack->length - pack->length % POPULATED_BYTES;
+
+    if (part_bytes >= POPULATED_BYTES)
+        (void)madvise(pack->bytes + from, pack->length + part_bytes - from, MADV_POPULATE_WRITE);
+}
+
 static void unmap_pack(const void *bytes)
 {
     if (bytes != NULL)
@@ -180,8 +191,10 @@ static void upload_gathered_parts(struct packer *packer, struct open_pack *pack)
 {
     if (pack->length == 0)
         return;
-    upload_pack(packer, pack->id,
-                (struct store_body){.fd = -1, .tail = str_of_bytes(pack->bytes, pack->length)});
+    upload_pack(
+        packer, pack->id,
+        (struct store_body){
+            .fd = -1, .tail = str_of_bytes(pack->bytes, pack->length), .has_crc = true, .crc = pack->crc});
     *pack = (struct open_pack){0};
 }
 
@@ -222,6 +235,7 @@ enum pst_status packer_add(struct packer *packer, struct copy_part *part, int fd
         return upload_lone_part(packer, part, fd);
     if (pack->bytes == NULL && (pack->bytes = map_pack()) == NULL)
         return PST_NOMEM;
+    populate_pack(pack, size);
     to = pack->bytes + pack->length;
     status = file_read_exactly(fd, to, size, bytes->position);
     if (status != PST_OK || crc32c(0, to, size) != bytes->crc)
@@ -231,6 +245,7 @@ enum pst_status packer_add(struct packer *packer, struct copy_part *part, int fd
     part->pack = pack->id;
     part->pack_position = (int64_t)pack->length;
     pack->length += size;
+    pack->crc = crc32c_combine(pack->crc, bytes->crc, size);
     return PST_OK;
 }
 

@@ -10,6 +10,7 @@ struct open_pack {
     struct run_id id;
     uint8_t *bytes; /* owned; NULL until the first part */
     size_t length;
+    uint32_t crc; /* of those bytes, which spares the store a pass over them */
 };
 
 /* The owner sets the first three fields, and zeroes the rest. */
