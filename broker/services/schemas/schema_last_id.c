@@ -20,6 +20,7 @@
 
 #define LAST_ID_FILE  "penstock-last-schema-id"
 #define LAST_ID_BYTES 16
+#define SYNC_DELAY_US 1000000 /* a series of registrations shares one sync */
 
 static void report_last_id_file(const char *path, enum pst_status status)
 {
@@ -102,7 +103,7 @@ static void write_last_id_files(struct worker_job *job)
 
     snprintf(text, sizeof text, "%d\n", (int)last->id);
     save_last_id_files(last, str_of(text));
-    workers_submit_unless_queued(last->api->syncers, &last->sync_job);
+    workers_submit_after(last->api->syncers, &last->sync_job, SYNC_DELAY_US);
 }
 
 static void start_last_id(struct schema_last_id *last)
