@@ -8,6 +8,7 @@
 #include "broker/core/request/handlers.h"
 #include "broker/core/request/lookup.h"
 #include "broker/core/request/sliced.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 #include "protocol/link_entry.h"
 
@@ -45,9 +46,11 @@ static bool describe_rows(const struct config_sources *sources, const struct met
     enum metadata_resource type = (enum metadata_resource)resource->resource_type;
     const struct metadata_configs *own = metadata_configs_find(image, type, resource->resource_name);
     unsigned own_count = own == NULL ? 0 : own->count;
+    size_t room = own_count + (request->only_own ? EXTRA_CONFIG_COUNT : config_row_count(type));
 
-    result->configs = arena_array(sources->call->arena, config_row_count(type) + own_count + spare,
-                                  sizeof *result->configs);
+    if (resource->configuration_keys_count > 0)
+        room = min_size(room, (size_t)resource->configuration_keys_count);
+    result->configs = arena_array(sources->call->arena, room + spare, sizeof *result->configs);
     if (result->configs == NULL)
         return false;
     for (const struct config_row *row = config_rows; row < config_rows + CONFIG_COUNT; row++) {

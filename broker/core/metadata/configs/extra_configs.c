@@ -228,7 +228,11 @@ struct str extra_config_stored(const struct metadata_image *image, enum extra_co
 
         return config_places_value(&places);
     }
-    key = all == NULL ? str_null() : extra_key_of(image, which, owner, room);
+    /* Most settings are stored for no topic or group at all, and need no key. */
+    if (all == NULL || memchr(all->endings, metadata_config_ending(str_of(extra_config_rows[which]->name)),
+                              all->count) == NULL)
+        return str_null();
+    key = extra_key_of(image, which, owner, room);
     return str_is_null(key) ? key : metadata_config_get(all, key);
 }
 
