@@ -111,22 +111,22 @@ static bool delete_commits(struct group_change *it)
 
 static bool delete_start_offsets(struct group_change *it)
 {
-    const struct offset_change *changes = it->plan->at;
     struct delete_share_group_offsets_request request = {
-        it->group->name, arena_array(it->client->arena, (size_t)it->plan->count, sizeof *request.topics)};
+        it->group->name,
+        arena_array(it->client->arena, (size_t)it->plan->share_topic_count, sizeof *request.topics)};
     struct delete_share_group_offsets_response response;
 
     if (request.topics == NULL)
         return group_lacks_memory(it->client);
-    for (int32_t i = 0; i < it->plan->count; i++)
-        if (i == 0 || !str_equal(changes[i].topic, changes[i - 1].topic))
-            request.topics[request.topics_count++].topic_name = changes[i].topic;
+    for (int32_t i = 0; i < it->plan->share_topic_count; i++)
+        request.topics[request.topics_count++].topic_name = it->plan->share_topics[i];
     if (!send_change(it, API_DELETE_SHARE_GROUP_OFFSETS, 0, 0, &request, &response))
         return false;
     note_change_result(it, str_null(), response.error_code, response.error_message);
     for (int32_t i = 0; i < response.responses_count; i++)
-        note_change_result(it, response.responses[i].topic_name, response.responses[i].error_code,
-                           response.responses[i].error_message);
+        if (response.responses[i].error_code != KAFKA_UNKNOWN_TOPIC_OR_PARTITION) /* it has no state left */
+            note_change_result(it, response.responses[i].topic_name, response.responses[i].error_code,
+                               response.responses[i].error_message);
     return true;
 }
 
@@ -188,7 +188,7 @@ bool group_commit_skip(struct group_client *client, struct group_state *group, s
 bool group_delete_offsets(struct group_client *client, struct group_state *group,
                           const struct offsets_plan *plan)
 {
-    return plan->count == 0 ||
+    return plan->count + plan->share_topic_count == 0 ||
            execute_change(client, group, plan, group_is_share(group) ? delete_start_offsets : delete_commits);
 }
 

@@ -201,6 +201,12 @@ bool group_plan_offset_deletion(struct group_client *client, struct group_state 
             return group_fail(client, KAFKA_GROUP_SUBSCRIBED_TO_TOPIC, "%.*s: %s",
                               STR_FORMAT(group->lags.at[i].topic),
                               kafka_error_text(KAFKA_GROUP_SUBSCRIBED_TO_TOPIC));
+    if (group_is_share(group) && (ret->share_topics = arena_array(client->arena, (size_t)ret->count + 1,
+                                                                  sizeof *ret->share_topics)) == NULL)
+        return group_lacks_memory(client);
+    for (int32_t i = 0; group_is_share(group) && i < ret->count; i++)
+        if (i == 0 || !str_equal(ret->at[i].topic, ret->at[i - 1].topic))
+            ret->share_topics[ret->share_topic_count++] = ret->at[i].topic;
     for (int32_t i = 0; i < ret->count; i++)
         if (request->is_as_in_kafka ||
             group_lag_find(&group->lags, ret->at[i].topic, ret->at[i].partition) != NULL)

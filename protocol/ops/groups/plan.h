@@ -45,6 +45,10 @@ struct offsets_plan {
     struct offset_change *at; /* sorted by topic and partition */
     int32_t count;
     bool is_skip; /* see group_commit_skip */
+    /* Only for a deletion: all chosen topics, because a share group lists none whose deletion was
+     * interrupted. */
+    struct str *share_topics;
+    int32_t share_topic_count;
     /* only for a reset */
     int64_t again, skipped; /* records; upper bounds for a share group that has finished some out of order */
     struct str digest;      /* has the targets, and a hash of all else that the plan depends on */

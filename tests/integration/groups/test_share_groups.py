@@ -198,6 +198,15 @@ def a_deletion_that_is_interrupted_at_any_step_can_be_repeated() -> None:
         client = faulty.start().client(120)
         assert wait_for(lambda client=client: delete_group(client, "g") == 0, "the deletion", 60)
         assert state(client, "ReadShareGroupStateSummary", "g", (topic_id(client, "t"), 0))["startOffset"] == -1
+    assert reset(client, "g", "t", 5) == 0
+    faulty.fail("pwritev", "__share_group_state", "KILL", 0)
+    with contextlib.suppress(Closed):
+        ask(client, "DeleteShareGroupOffsets", 0, {"groupId": "g", "topics": [{"topicName": "t"}]})
+    faulty.kill()
+    faulty.work()
+    client = faulty.start().client(120)
+    faulty.cli("groups", "delete-offsets", "g", "-t", "t")
+    assert state(client, "ReadShareGroupStateSummary", "g", (topic_id(client, "t"), 0))["startOffset"] == -1
     faulty.stop()
 
 
