@@ -83,19 +83,46 @@ void serializers_close(struct serializers *it)
     buf_free(&it->quoted);
 }
 
-/* A flag overrides the schema that a line names. */
+/* Returns the header whose schema the line was decoded with, or NULL. Consumers use the last one. */
+static struct pst_header *find_schema_header(const struct json_record *line, enum record_part part,
+                                             struct schema_id *ret)
+{
+    const struct json_part *given = &line->parts[part];
+
+    for (size_t i = line->record.header_count; given->has_schema && i-- > 0;) {
+        struct pst_header *header = &line->headers[i];
+        struct schema_id id;
+
+        if (!str_equal(str_of_bytes(header->key, header->key_bytes), schema_header_name(part)))
+            continue;
+        if (!schema_id_of_header(str_of_bytes(header->value, header->value_bytes), &id) ||
+            (given->schema_id != 0 &&
+             (id.bytes[0] != 0 || load_be32(id.bytes + 1) != (uint32_t)given->schema_id)))
+            return NULL;
+        *ret = id;
+        return header;
+    }
+    return NULL;
+}
+
+/* A flag overrides the schema that a line names. `in_header` may be zero. */
 static bool find_part_schema(struct serializers *all, enum record_part part, struct str topic,
-                             int32_t id_of_line)
+                             int32_t id_of_line, const struct schema_id *in_header)
 {
     struct serializer *it = &all->parts[part];
     struct schema_choice choice = it->choice;
 
     if (it->schema == NULL)
         choice.id = id_of_line;
-    if (it->found != NULL && it->found_id == choice.id && str_equal(buf_view(&it->found_topic), topic))
+    if (choice.id == 0 && in_header->bytes[0] != 0)
+        choice.id_or_guid = in_header;
+    if (it->found != NULL && it->found_id == choice.id &&
+        memcmp(&it->found_in_header, in_header, sizeof *in_header) == 0 &&
+        str_equal(buf_view(&it->found_topic), topic))
         return true;
     schema_unref(it->found);
     it->found_id = choice.id;
+    it->found_in_header = *in_header;
     buf_reset(&it->found_topic);
     buf_append_str(&it->found_topic, topic);
     return encoder_find_schema(all->cache, &choice, topic, part, &it->found, &all->problem) == PST_OK;
@@ -149,6 +176,8 @@ static bool serialize_part(struct serializers *all, enum record_part part, struc
     const struct json_part *given =
         line != NULL ? &line->parts[part] : &(struct json_part){str_of_bytes(*bytes, *length)};
     struct serializer *it = &all->parts[part];
+    struct pst_header *header = NULL;
+    struct schema_id in_header = {0};
 
     if (it->format == NULL && given->has_schema && !given->has_bytes && !given->is_undecoded) {
         buf_reset(&all->problem);
@@ -163,13 +192,21 @@ static bool serialize_part(struct serializers *all, enum record_part part, struc
         return true;
     buf_reset(&all->problem);
     buf_append_text(&all->problem, part == RECORD_KEY ? "key: " : "value: ");
-    if (!find_part_schema(all, part, str_of(record->topic), given->schema_id) ||
+    if (line != NULL && it->schema == NULL)
+        header = find_schema_header(line, part, &in_header);
+    if (!find_part_schema(all, part, str_of(record->topic), given->schema_id, &in_header) ||
         !encode_given_part(all, it, given))
         return false;
     *bytes = it->bytes.at;
     *length = it->bytes.length;
-    if (line != NULL)
+    if (header != NULL) {
+        header->value = it->bytes.at;
+        header->value_bytes = encoder_header_length(it->found, buf_view(&it->bytes));
+        *bytes = it->bytes.at + header->value_bytes;
+        *length -= header->value_bytes;
+    } else if (line != NULL) {
         drop_schema_header(line, part);
+    }
     return true;
 }
 

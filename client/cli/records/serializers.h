@@ -14,9 +14,10 @@ struct serializers {
 
         /* private */
         struct schema_choice choice;
-        struct schema *found; /* for found_topic and found_id, so that one run keeps to one version */
+        struct schema *found; /* for the next three, so that one run keeps to one version */
         struct buf found_topic;
         int32_t found_id;
+        struct schema_id found_in_header; /* zero: no header has chosen it */
         struct buf bytes;
     } parts[2];           /* by enum record_part */
     const char *registry; /* -r */

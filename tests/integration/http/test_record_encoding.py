@@ -127,6 +127,17 @@ def a_decoded_record_can_be_corrected() -> None:
     assert {record["key"]["base64"] for record in search("right")} == {"AAAAAAAAACo="}
 
 
+def a_corrected_record_keeps_its_schema_in_the_header() -> None:
+    def named(schema: int, indexes: bytes = b"") -> dict[str, bytes]:
+        return {"__value_schema_id": b"\1" + uuid.UUID(registry.versions[schema - 1]["guid"]).bytes + indexes}
+
+    for topic, item in ("by-guid", b"\n\1A"), ("corrected", b"\n\1B"):
+        fill(topic, [(None, b"\2", named(OLD)), (None, item, named(ITEM, b"\2\2")), (None, b"\2", {"__value_schema_id": framed(OLD, b"")})])
+    printed = consume("by-guid", "-s", "auto", "-J")
+    assert produce("by-guid-again", printed.replace('"sku":"A"', '"sku":"B"'), "-J", "-s", "value=auto") == (0, "")
+    assert export("by-guid-again", value_format="raw") == export("corrected", value_format="raw").replace("corrected", "by-guid-again")
+
+
 def a_union_of_records_names_the_event() -> None:
     events = add("events-value", [record_of("shop.Paid", id="int"), record_of("shop.Cancelled", id="int")])
     fill("events", [(None, framed(events, data)) for data in (b"\0\2", b"\2\2")])
@@ -201,7 +212,8 @@ broker = Broker("encoding", [*REGISTRY[1::2], "offsets.topic.num.partitions=1", 
                 http=True).start()
 client = broker.client()
 run(the_command_encodes_three_formats, the_command_stops_at_the_first_mismatch, the_api_encodes_and_names_the_field, an_export_gives_the_same_bytes,
-    a_decoded_record_can_be_corrected, a_union_of_records_names_the_event, debeziums_values_are_readable, other_frameworks_records_are_explained,
+    a_decoded_record_can_be_corrected, a_corrected_record_keeps_its_schema_in_the_header,
+    a_union_of_records_names_the_event, debeziums_values_are_readable, other_frameworks_records_are_explained,
     the_api_leaves_the_schema_in_its_header, each_context_has_its_own_ids, the_built_in_registry_encodes_too,
     nothing_is_produced_while_the_registry_is_down)
 broker.stop()
