@@ -68,6 +68,12 @@ def a_group_without_commits_is_not_keeping_up():
     assert broker.get("/groups/classic")["word"] == "keeping up"
 
 
+def a_stopped_group_has_uncommitted_records_too():
+    fill("half", 30, 12)
+    coordinator("stopped").commit("stopped", {("half", 0): 30})
+    assert metric("group_uncommitted_records", group="stopped", topic="half") == broker.get("/groups/stopped")["uncommitted_records"] == 12
+
+
 def a_transaction_marker_is_no_lag():
     assert client.create_topic("txn")[0] == 0
     producer = Producer(broker.client(), "marks")
@@ -264,7 +270,8 @@ SETTINGS = ["share.coordinator.state.topic.num.partitions=1",
             "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"]
 broker = Broker("lag", SETTINGS, http=True).start()
 client = broker.client()
-run(a_group_without_commits_is_not_keeping_up, a_transaction_marker_is_no_lag, lag_in_seconds_is_the_oldest_of_all_partitions,
+run(a_group_without_commits_is_not_keeping_up, a_stopped_group_has_uncommitted_records_too,
+    a_transaction_marker_is_no_lag, lag_in_seconds_is_the_oldest_of_all_partitions,
     a_partial_lag_is_marked_as_a_lower_bound, a_group_whose_unread_records_are_gone_is_not_keeping_up, a_deleted_marker_is_no_missed_record,
     share_groups_and_redrives_are_not_told_to_reset,
     deleted_records_are_no_lag, resets_follow_one_rule, offset_files_of_kafka_and_of_spreadsheets_are_read,

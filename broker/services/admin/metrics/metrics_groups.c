@@ -187,7 +187,7 @@ void metrics_write_groups(const struct lag_snapshot *snapshot, struct buf *to)
     write_group_topics(snapshot, to, write_lag_records);
     write_lag_seconds(snapshot, to);
     metric_family(to, "penstock_group_uncommitted_records", "gauge",
-                  "Records in assigned partitions for which the group has committed no offset.");
+                  "Records in the partitions for which the group has committed no offset.");
     write_group_topics(snapshot, to, write_uncommitted);
     metric_family(to, "penstock_group_missed_records", "gauge",
                   "Records that were deleted before the consumer group had read them.");

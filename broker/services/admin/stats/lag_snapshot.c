@@ -116,6 +116,21 @@ static bool add_assigned_topics(const struct lag_snapshot *snapshot, struct seen
     return true;
 }
 
+/* Without an assignment, the group counts as a reader of all partitions of the topics that it has commits
+ * for. Returns false if out of memory. */
+static bool add_uncommitted_partitions(const struct lag_snapshot *snapshot, struct seen_group *group)
+{
+    for (struct seen_group_topic *topic = group->topics; topic < group->topics + group->topic_count;
+         topic++) {
+        const struct metadata_topic *known = metadata_topic_find(snapshot->image, topic->name);
+
+        for (int32_t i = 0; known != NULL && i < known->partition_count; i++)
+            if (group_lag_add(&topic->lags, snapshot->arena, topic->name, i) == NULL)
+                return false;
+    }
+    return true;
+}
+
 struct awaited_share_lags {
     struct share_lag_query query;
     struct completion done;
@@ -207,7 +222,8 @@ struct lag_snapshot *lag_snapshot_new(const struct api_env *api)
     if (!snapshot->failed)
         group_snapshot_all(snapshot->api->groups, snapshot_group, snapshot);
     for (struct seen_group *group = snapshot->first; group != NULL && !snapshot->failed; group = group->next)
-        snapshot->failed = !add_assigned_topics(snapshot, group);
+        snapshot->failed =
+            !(group->assigned.count > 0 ? add_assigned_topics : add_uncommitted_partitions)(snapshot, group);
     if (snapshot->failed || !read_share_positions(snapshot)) {
         LOG_WARN("http.metrics.groups", "reason=\"not enough memory for a snapshot of all groups\"");
         lag_snapshot_free(snapshot);
