@@ -65,7 +65,7 @@ static bool record_lacks(struct str record, struct str text)
     return text.length > 0 && memmem(record.at, record.length, text.at, text.length) == NULL;
 }
 
-/* Rules out most records at a tenth of the cost of decoding them. `filter` may be NULL. */
+/* Rules out most records at less cost than decoding them. `filter` may be NULL. */
 static bool record_cannot_match(struct str record, const struct acl *filter)
 {
     return filter != NULL &&
