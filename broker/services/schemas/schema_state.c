@@ -101,6 +101,11 @@ static size_t place_in_version_list(const struct version_list *list, struct str 
     return at;
 }
 
+static bool belongs_in_index(const struct schema_version *version, enum schema_index index)
+{
+    return index != SCHEMAS_WITH_REFERENCES || version->reference_count > 0;
+}
+
 static bool index_version(struct schema_state *state, enum schema_index index, struct schema_version *version)
 {
     struct version_list *list = own_version_list(state, index, version_key_in(version, index));
@@ -182,7 +187,7 @@ bool schema_state_remove(struct schema_state *state, struct str subject, int32_t
         return true;
     version->holders++;
     for (enum schema_index index = 0; is_done && index < SCHEMA_INDEXES; index++)
-        is_done = unindex_version(state, index, version);
+        is_done = !belongs_in_index(version, index) || unindex_version(state, index, version);
     state->size_bytes -= version->size_bytes;
     schema_version_release(version);
     return is_done;
@@ -197,7 +202,7 @@ bool schema_state_put(struct schema_state *state, const struct schema_version *v
         return false;
     is_done = schema_state_remove(state, copy->subject, copy->number);
     for (enum schema_index index = 0; is_done && index < SCHEMA_INDEXES; index++)
-        is_done = index_version(state, index, copy);
+        is_done = !belongs_in_index(copy, index) || index_version(state, index, copy);
     state->size_bytes += copy->size_bytes;
     schema_version_release(copy);
     return is_done;

@@ -38,6 +38,7 @@ enum schema_index {
     SCHEMAS_BY_ID,
     SCHEMAS_BY_GUID,
     SCHEMAS_BY_TEXT_GUID,
+    SCHEMAS_WITH_REFERENCES, /* by subject; has no other versions */
     SCHEMA_INDEXES
 };
 enum schema_setting_kind { SCHEMA_CONFIG, SCHEMA_MODE, SCHEMA_SETTING_KINDS };

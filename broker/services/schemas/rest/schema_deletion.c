@@ -33,7 +33,7 @@ static const struct schema_version *find_referrer(const struct schema_call *call
 {
     struct referrer_search search = {call->subject, number, by_deleted};
 
-    persistent_map_each(&call->state->lists[SCHEMAS_BY_SUBJECT], has_no_referrer, &search);
+    persistent_map_each(&call->state->lists[SCHEMAS_WITH_REFERENCES], has_no_referrer, &search);
     return search.found;
 }
 
