@@ -75,8 +75,9 @@ void pending_deletion_end(const struct file_ops *files, const char *home)
 {
     char path[PATH_BYTES];
 
+    path_join(path, home, PENDING_DELETION_FILE);
     if (text_file_find(home, PENDING_DELETION_FILE) == PST_OK)
-        (void)files->unlink(path_join(path, home, PENDING_DELETION_FILE));
+        (void)files->unlink(path);
 }
 
 /* A topic of that name shows that the deletion has not begun, or has long ended. In a torn line, only

@@ -1,7 +1,6 @@
 #include "broker/services/schemas/rest/schema_batch.h"
 
 #include "broker/services/schemas/rest/schema_access.h"
-#include "broker/services/schemas/rest/schema_routes.h"
 #include "broker/services/schemas/schema_replay.h"
 #include "common/json/json_scan.h"
 #include "common/json/json_writer.h"
@@ -13,6 +12,7 @@
 
 struct schema_batch {
     struct schema_call *call;
+    schema_route_finder *find_route;
     struct schema_state *state;     /* with the changes so far; no other thread sees it */
     struct schema_note **next_note; /* the end of call->note's list */
     struct arena *arena;            /* of one request */
@@ -31,8 +31,8 @@ static enum http_method method_of_batch_part(struct str name)
     return str_equal_text(name, "DELETE") ? HTTP_DELETE : HTTP_PATCH; /* which no route has */
 }
 
-static void run_batch_part(struct schema_call *part, struct str request, struct str *values,
-                           struct http_query *query)
+static void run_batch_part(const struct schema_batch *batch, struct schema_call *part, struct str request,
+                           struct str *values, struct http_query *query)
 {
     static const char *const names[] = {"method", "path", "body"};
     const struct schema_operation *operation;
@@ -41,7 +41,7 @@ static void run_batch_part(struct schema_call *part, struct str request, struct 
     json_find_members(request, names, 3, fields);
     part->method = method_of_batch_part(json_unquote(fields[0], part->arena));
     operation =
-        schema_routes_find(part->method, json_unquote(fields[1], part->arena), part->arena, values, query);
+        batch->find_route(part->method, json_unquote(fields[1], part->arena), part->arena, values, query);
     if ((part->method & (HTTP_POST | HTTP_PUT)) != 0)
         part->body = fields[2];
     if (operation == NULL || (operation->flags & ALONE) != 0)
@@ -128,7 +128,7 @@ static bool serve_batch_part(struct schema_batch *batch, struct str request)
     bool goes_on;
 
     schema_records_init(&part.records, batch->call->records.time_ms);
-    run_batch_part(&part, request, values, &query);
+    run_batch_part(batch, &part, request, values, &query);
     goes_on = finish_batch_part(batch, &part);
     schema_forget_needed(&part);
     schema_records_free(&part.records);
@@ -145,19 +145,20 @@ static void serve_batch_parts(struct schema_batch *batch, struct str requests)
 
     json_open(to, NULL, '{');
     json_open(to, "responses", '[');
-    while (json_next_item(&requests, NULL, &request) && serve_batch_part(batch, request) &&
-           clock_monotonic_us(&real_clock) < until_us)
-        continue;
+    while (json_next_item(&requests, NULL, &request)) {
+        if (!serve_batch_part(batch, request) || clock_monotonic_us(&real_clock) >= until_us)
+            break;
+    }
     if (batch->call->error != SR_OK)
         return;
     json_close(to, ']');
     json_close(to, '}');
 }
 
-bool schema_post_batch(struct schema_call *call)
+bool schema_batch_run(struct schema_call *call, schema_route_finder *find_route)
 {
     struct str requests = schema_json_member(call->body, "requests");
-    struct schema_batch batch = {.call = call, .next_note = &call->note.next};
+    struct schema_batch batch = {.call = call, .find_route = find_route, .next_note = &call->note.next};
 
     if (json_kind(requests) != '[')
         return schema_fail(call, SR_BAD_REQUEST, "Set the field requests to a list.");

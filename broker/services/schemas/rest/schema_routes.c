@@ -17,6 +17,7 @@
 #define LONG_WAIT_US 100000
 
 static void handle_schema_request(struct http_call *http);
+static bool post_schema_batch(struct schema_call *call);
 
 static const struct http_route routes[] = {
 #define ROUTE(method, path, run, permission, flags)                                                          \
@@ -103,9 +104,9 @@ static void handle_schema_request(struct http_call *http)
     http_resume(http, serve_schema_request);
 }
 
-const struct schema_operation *schema_routes_find(enum http_method method, struct str target,
-                                                  struct arena *arena, struct str *ret_values,
-                                                  struct http_query *ret_query)
+static const struct schema_operation *find_schema_route(enum http_method method, struct str target,
+                                                        struct arena *arena, struct str *ret_values,
+                                                        struct http_query *ret_query)
 {
     struct str path = target, query = STR_LITERAL("");
     const char *mark = target.length == 0 ? NULL : memchr(target.at, '?', target.length);
@@ -124,6 +125,11 @@ const struct schema_operation *schema_routes_find(enum http_method method, struc
     return NULL;
 }
 
+static bool post_schema_batch(struct schema_call *call)
+{
+    return schema_batch_run(call, find_schema_route);
+}
+
 int schema_routes_get(struct http_call *http, const char *target, struct buf *body)
 {
     const struct schema_operation *operation;
@@ -140,7 +146,7 @@ int schema_routes_get(struct http_call *http, const char *target, struct buf *bo
 
     if (call.arena == NULL)
         return schema_http_status(SR_STORE_FAILED);
-    operation = schema_routes_find(HTTP_GET, str_of(target), call.arena, values, &query);
+    operation = find_schema_route(HTTP_GET, str_of(target), call.arena, values, &query);
     if (operation != NULL)
         schema_run(&call, operation);
     arena_free(call.arena);

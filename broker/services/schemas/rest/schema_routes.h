@@ -2,15 +2,10 @@
 #ifndef PENSTOCK_BROKER_SERVICES_SCHEMAS_REST_SCHEMA_ROUTES_H
 #define PENSTOCK_BROKER_SERVICES_SCHEMAS_REST_SCHEMA_ROUTES_H
 
-#include "broker/services/schemas/rest/schema_run.h"
+#include "broker/services/http/http_call.h"
 
 const struct http_route *schema_routes(unsigned *ret_count); /* static */
 /* Serves a GET of `target`, which is below the registry's root, for the user of another request. Replaces the
  * content of `body`, and returns the HTTP status. Thread: that request's handler, which it may block. */
 int schema_routes_get(struct http_call *http, const char *target, struct buf *body);
-/* Takes a path below the registry's root, with its query. Returns NULL if there is no such request. */
-const struct schema_operation *schema_routes_find(enum http_method method, struct str target,
-                                                  struct arena *arena, struct str *ret_values,
-                                                  struct http_query *ret_query);
-
 #endif
