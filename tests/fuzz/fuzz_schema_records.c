@@ -30,14 +30,26 @@ static bool count_versions(void *sum, void *value)
     return true;
 }
 
+static bool count_referring_versions(void *count, void *value)
+{
+    const struct version_list *list = value;
+
+    for (size_t i = 0; i < list->count; i++)
+        *(size_t *)count += list->at[i]->reference_count > 0;
+    return true;
+}
+
 static size_t checked_sum(const struct schema_state *state)
 {
-    size_t sums[SCHEMA_INDEXES] = {0};
+    size_t sums[SCHEMA_INDEXES] = {0}, referring = 0, indexed = 0;
 
     for (unsigned i = 0; i < SCHEMA_INDEXES; i++) {
         persistent_map_each(&state->lists[i], count_versions, &sums[i]);
-        BUG_ON(sums[i] != sums[0]);
+        BUG_ON(sums[i] != sums[0] && i != SCHEMAS_WITH_REFERENCES);
     }
+    persistent_map_each(&state->lists[SCHEMAS_BY_SUBJECT], count_referring_versions, &referring);
+    persistent_map_each(&state->lists[SCHEMAS_WITH_REFERENCES], count_referring_versions, &indexed);
+    BUG_ON(indexed != referring);
     return sums[0];
 }
 

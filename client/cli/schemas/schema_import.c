@@ -318,7 +318,7 @@ static const struct registry_request *add_mode_change(struct registry_batch *bat
         registry_require_memory(arena_printf(batch->client->arena, "{\"mode\":\"%.*s\"}", STR_FORMAT(mode))));
 }
 
-static void add_config_change(struct registry_batch *batch, const struct imported_subject *subject)
+static void add_imported_config(struct registry_batch *batch, const struct imported_subject *subject)
 {
     if (subject->config != NULL)
         registry_batch_add(batch, "PUT", subject->found_config.ours->path, subject->config);
@@ -336,7 +336,7 @@ static void add_subject_copy(struct registry_batch *batch, struct imported_subje
             registry_batch_add(batch, "POST", path,
                                registry_require_memory(arena_str_dup(batch->client->arena, missing->text)));
     }
-    add_config_change(batch, subject);
+    add_imported_config(batch, subject);
 }
 
 /* Adds the deletions that have not succeeded yet, and returns their number. */
@@ -427,7 +427,7 @@ static bool write_schema_import(struct schema_import *import, int64_t next_id)
     }
     if (!registry_batch_send(&import->to_target, 0) || !write_imported_deletions(import))
         return false;
-    add_config_change(&import->to_target, &import->global);
+    add_imported_config(&import->to_target, &import->global);
     return registry_batch_send(&import->to_target, 0);
 }
 
