@@ -864,7 +864,8 @@ pst_err_t cluster_cache_open(struct cluster *cluster, struct pst_error *error)
     timer_init(&cluster->slow_bootstrap, on_slow_bootstrap);
     cluster->wake.deliver = deliver_cluster_wake;
     cluster->controller_id = -1;
-    cluster->last_request_us = INT64_MIN; /* the first request waits for no backoff */
+    /* The first request waits for no backoff. Timers subtract the present time, which must not overflow. */
+    cluster->last_request_us = INT64_MIN / 2;
     cluster->all_at_us = cluster->poll_at_us = INT64_MAX;
     cluster->env.on_error = on_connection_error;
     cluster->env.on_up = note_up;
