@@ -11,7 +11,8 @@
 #include <stdlib.h>
 
 #define BATCH_BYTES        (256u << 10)
-#define BATCHES_PER_SECOND 10 /* under a rate limit */
+#define BATCH_RECORDS      1000 /* after a kill, the user may have to repeat or skip a whole batch */
+#define BATCHES_PER_SECOND 10   /* under a rate limit */
 #define FETCH_BYTES        (1 << 20)
 
 /* A function that returns false ends the run: with a failure, or with has_more in the result. */
@@ -33,7 +34,7 @@ struct redrive {
     struct record_batch_builder *builder;
     struct memory_claim claim; /* for the builder's first record, which may be large */
     size_t claimed_bytes;
-    int32_t batch_records_max;
+    size_t batch_bytes_max;
     bool needs_compression; /* the next record alone was too large */
 };
 
@@ -128,7 +129,7 @@ static enum pst_status add_redriven_record(struct redrive *run, const struct red
 
 static int64_t records_allowed_in_batch(const struct redrive *run)
 {
-    int64_t count = run->batch_records_max;
+    int64_t count = BATCH_RECORDS;
 
     if (run->options->rate > 0)
         count = min_i64(count, max_i64(run->options->rate / BATCHES_PER_SECOND, 1));
@@ -144,7 +145,7 @@ static bool fill_redriven_batch(struct redrive *run, struct redrive_item item, s
     enum pst_status status;
 
     *ret = (struct pending_batch){.group = run->group, .partition = target_partition_of(run, &item)};
-    if (!begin_redriven_batch(run, &item, BATCH_BYTES))
+    if (!begin_redriven_batch(run, &item, run->batch_bytes_max))
         return false;
     while ((status = add_redriven_record(run, &item)) == PST_OK) {
         ret->end = item.offset + 1;
@@ -229,13 +230,13 @@ static bool settle_pending_batch(struct redrive *run)
 
 /* ---- new batches ---- */
 
-/* Goes back to try fewer records, or one with compression. Returns false if that cannot help. */
+/* Goes back to try half of the bytes, or one record with compression. Returns false if that cannot help. */
 static bool shrink_redriven_batch(struct redrive *run, int32_t count, enum kafka_error error)
 {
     bool is_too_large = error == KAFKA_MESSAGE_TOO_LARGE || error == KAFKA_RECORD_LIST_TOO_LARGE;
 
     if (count > 1 && (is_too_large || error == KAFKA_INVALID_RECORD))
-        run->batch_records_max = count / 2;
+        run->batch_bytes_max = record_batch_builder_size(run->builder) / 2;
     else if (is_too_large && !run->needs_compression)
         run->needs_compression = true;
     else
@@ -585,7 +586,7 @@ bool redrive_run(const struct redrive_host *host, const struct redrive_options *
     struct redrive run = {.options = options,
                           .result = ret,
                           .client = {.host = host, .result = ret},
-                          .batch_records_max = INT32_MAX};
+                          .batch_bytes_max = BATCH_BYTES};
     bool is_complete;
 
     *ret = (struct redrive_result){0};

@@ -125,6 +125,35 @@ def a_batch_takes_one_commit_and_a_partition_one_more() -> None:
     assert commits_of("redrive", "dlq.one", "one") == 2 and arrived("one") == SMALL_JOBS * 4
 
 
+def a_record_that_is_too_large_does_not_make_later_ones_go_alone() -> None:
+    jobs = [bytes(30000), *SMALL_JOBS]
+    for topic, letters in ("first", jobs), ("between", SMALL_JOBS + jobs):
+        fill(topic, letters, {"max.message.bytes": "20000"})
+        assert commits_of("redrive", "dlq." + topic, topic) <= 8 and arrived(topic) == letters
+
+
+def at_most_1000_jobs_are_in_doubt() -> None:
+    fill("tiny", SMALL_JOBS * 5)
+    proxy.kill_at(OFFSET_COMMIT, 2, "tiny")
+    delete_records("tiny", -1)
+    assert "offsets 0 to 999 " in redrive("tiny", status=1)
+
+
+def a_run_confirms_its_batch_before_it_waits() -> None:
+    def is_confirmed() -> bool:
+        offset, metadata = groups.committed("penstock-redrive:dlq.waiting:waiting").get(("dlq.waiting", 0), (0, ""))
+        return offset > 0 and metadata.split(",")[4] == "0"  # the end of the unconfirmed batch
+
+    groups = GroupClient(broker.port)
+    fill("waiting")
+    process = start_redrive(broker.port, "waiting", "--rate", "1")
+    try:
+        wait_for(is_confirmed, "a progress without an unconfirmed batch", 60)
+    finally:
+        process.kill()
+    output_of(process, -9)
+
+
 def a_run_that_is_stopped_confirms_its_last_batch() -> None:
     fill("stopped")
     process, release = proxy.hold(PRODUCE, 1, "stopped")
@@ -311,7 +340,8 @@ broker = RelayBroker("data", [*QUICK, "advertised.listeners=PLAINTEXT://127.0.0.
 proxy.target = broker.port
 run(a_dry_run_lists_and_changes_nothing, the_count_and_the_rate_limit_a_run, a_group_in_use_cannot_store_the_progress,
     a_reset_sends_again_and_too_many_groups_are_refused, an_original_that_is_newer_than_an_old_dead_letter_is_not_sent, large_records_go_back,
-    a_batch_takes_one_commit_and_a_partition_one_more, a_run_that_is_stopped_confirms_its_last_batch,
+    a_batch_takes_one_commit_and_a_partition_one_more, a_record_that_is_too_large_does_not_make_later_ones_go_alone,
+    at_most_1000_jobs_are_in_doubt, a_run_confirms_its_batch_before_it_waits, a_run_that_is_stopped_confirms_its_last_batch,
     a_kill_at_any_request_repeats_and_loses_nothing, a_run_that_was_taken_over_adds_nothing, a_failed_write_repeats_and_loses_nothing,
     a_refused_retry_does_not_repeat_a_batch_that_has_arrived, the_progress_of_a_deleted_dead_letter_topic_hides_no_new_letters,
     an_original_past_the_ttl_can_still_go_back, deleted_originals_do_not_take_a_request_each, the_command_compresses_as_it_is_told,
