@@ -24,10 +24,9 @@ class GatedBroker(Broker):
         with Gate(self, action) as gate:
             return gate.pass_all()
 
-    def expect_turns(self, action, *turns, background=None):
-        """Each turn lists files whose syncs must run at the same time. The action must wait for each turn, and for no other sync.
-        The syncs of the file `background` hang until the end."""
-        with Gate(self, action, background) as gate:
+    def expect_turns(self, action, *turns):
+        """Each turn lists files whose syncs must run at the same time. The action must wait for each turn, and for no other sync."""
+        with Gate(self, action) as gate:
             for turn in turns:
                 wait_for(lambda turn=turn: len(gate.collect()) >= len(turn) or gate.outcome.done(), "the syncs of %s" % turn, 60)
                 assert sorted(name for name, _ in gate.held) == sorted(turn) and not gate.outcome.done(), (gate.held, turn)
@@ -37,8 +36,7 @@ class GatedBroker(Broker):
 
 
 class Gate:
-    def __init__(self, broker, action, background=None):
-        self.background, self.hanging = background, []
+    def __init__(self, broker, action):
         self.root, self.held, self.checkpoint_threads = broker.dir, [], set()
         self.listener = socket.socket(socket.AF_UNIX)
         self.listener.bind("\0" + broker.gate_name)
@@ -54,8 +52,6 @@ class Gate:
         while select.select([self.listener], [], [], 0)[0] and self.accept():
             pass
         self.listener.close()
-        for connection in self.hanging:
-            connection.close()
         self.release()
         self.pool.shutdown()
 
@@ -70,8 +66,6 @@ class Gate:
         path = path.removeprefix(self.root).removeprefix("/")
         if PERIODIC.fullmatch(path) or (not path and thread in self.checkpoint_threads):
             connection.close()
-        elif path == self.background:
-            self.hanging.append(connection)
         else:
             self.held.append((next((name for pattern, name in NAMES.items() if re.fullmatch(pattern, path)), path), connection))
         (self.checkpoint_threads.add if path.endswith("-offset-checkpoint.tmp") else self.checkpoint_threads.discard)(thread)

@@ -10,17 +10,13 @@
 #include "common/os/completion.h"
 #include "common/os/logger.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 
 #define LAST_ID_FILE  "penstock-last-schema-id"
 #define LAST_ID_BYTES 16
-#define SYNC_DELAY_US 1000000 /* a series of registrations shares one sync */
 
 static void report_last_id_file(const char *path, enum pst_status status)
 {
@@ -48,62 +44,28 @@ static int32_t read_last_id_file(const struct log_dir *dir)
     return status == PST_OK ? (int32_t)id : 0;
 }
 
-/* A power cut leaves the old number or the new one, because they lie in one sector. */
-static enum pst_status overwrite_last_id(const struct file_ops *files, int fd, struct str text)
+static void write_last_id_file(const struct log_dir *dir, int32_t id)
 {
-    enum pst_status status = file_write_all(files, fd, text.at, text.length, 0);
-    struct stat info;
-
-    if (status == PST_OK && fstat(fd, &info) == 0 && info.st_size > (off_t)text.length &&
-        files->ftruncate(fd, (off_t)text.length) != 0)
-        return pst_status_of_errno(errno);
-    return status;
-}
-
-/* Without a text, it syncs the file. */
-static void save_last_id_file(const struct log_dir *dir, struct str text)
-{
-    const struct file_ops *files = log_dir_files(dir);
-    enum pst_status status = PST_OK;
-    char path[PATH_MAX];
-    int fd;
+    char path[PATH_MAX], text[LAST_ID_BYTES];
+    enum pst_status status;
 
     snprintf(path, sizeof path, "%s/" LAST_ID_FILE, log_dir_path(dir));
-    fd = files->open(path, O_WRONLY, 0);
-    if (!str_is_null(text))
-        status = fd < 0 ? file_replace(files, path, text) : overwrite_last_id(files, fd, text);
-    else if (fd >= 0 && files->fdatasync(fd) != 0)
-        status = pst_status_of_errno(errno);
-    if (fd >= 0)
-        files->close(fd);
+    snprintf(text, sizeof text, "%d\n", id);
+    status = file_replace(log_dir_files(dir), path, str_of(text));
     if (status != PST_OK)
         report_last_id_file(path, status);
 }
 
-static void save_last_id_files(const struct schema_last_id *last, struct str text)
+static void write_last_id_files(struct worker_job *job)
 {
+    struct schema_last_id *last = CONTAINER_OF(job, struct schema_last_id, job);
+
     for (unsigned i = 0; i < log_manager_dir_count(last->api->logs); i++) {
         const struct log_dir *dir = log_manager_dir(last->api->logs, i);
 
         if (!log_dir_is_offline(dir) && !log_dir_is_stalled(dir))
-            save_last_id_file(dir, text);
+            write_last_id_file(dir, last->id);
     }
-}
-
-static void sync_last_id_files(struct worker_job *job)
-{
-    save_last_id_files(CONTAINER_OF(job, struct schema_last_id, sync_job), str_null());
-}
-
-/* The topic has synced the id already, so no client needs to wait for the sync of these files. */
-static void write_last_id_files(struct worker_job *job)
-{
-    struct schema_last_id *last = CONTAINER_OF(job, struct schema_last_id, job);
-    char text[LAST_ID_BYTES];
-
-    snprintf(text, sizeof text, "%d\n", (int)last->id);
-    save_last_id_files(last, str_of(text));
-    workers_submit_after(last->api->syncers, &last->sync_job, SYNC_DELAY_US);
 }
 
 static void start_last_id(struct schema_last_id *last)
@@ -115,8 +77,6 @@ static void start_last_id(struct schema_last_id *last)
             last->id = (int32_t)max_i64(last->id, read_last_id_file(dir));
     }
     last->job = (struct worker_job){.run = write_last_id_files, .ordering_key = (uintptr_t)last};
-    last->sync_job =
-        (struct worker_job){.run = sync_last_id_files, .ordering_key = (uintptr_t)&last->sync_job};
     last->was_read = true;
 }
 

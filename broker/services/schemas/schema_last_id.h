@@ -16,15 +16,15 @@ struct schema_last_id {
     /* private */
     bool was_read;
     _Atomic int32_t id;
-    struct worker_job job, sync_job;
+    struct worker_job job;
 };
 
 /* Takes the highest id of the whole topic, and returns the highest that may be in use. Logs a loss. */
 int32_t schema_last_id_check(struct schema_last_id *last, int32_t topic_last_id);
 /* Notes a committed id, after the first check. The files follow in the background. */
 void schema_last_id_raise(struct schema_last_id *last, int32_t id);
-/* Waits until the files have the ids that were noted, or their disk has failed or stalled. Their sync
- * follows in the background. Any thread that may block, except a syncer. */
+/* Waits until the files have the ids that were noted, or their disk has failed or stalled. Any thread that
+ * may block, except a syncer. */
 void schema_last_id_await_files(const struct schema_last_id *last);
 
 #endif

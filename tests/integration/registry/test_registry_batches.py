@@ -4,7 +4,7 @@ import subprocess
 from tests.harness.journal import skip_in_memory
 from tests.harness.penstock import Broker, run
 from tests.harness.schemas import Schemas, avro_record, compact
-from tests.harness.sync_gate import JOURNAL, GatedBroker
+from tests.harness.sync_gate import JOURNAL, ROOT, GatedBroker
 from tests.harness.teams import TeamBroker, grant
 
 EVERYTHING = "/schemas?deleted=true"
@@ -72,12 +72,13 @@ def the_subjects_of_an_import_share_their_syncs():
     new.stop()
 
 
-def a_registration_waits_for_one_sync():
+def a_registration_waits_for_the_syncs_of_its_record_and_of_the_last_id():
+    """Otherwise a power cut and a damaged record together would let another schema take the id."""
     broker = GatedBroker("single", ["penstock.log.dirs.stall.ms=0"]).start()  # or it would stop waiting by itself
     api = Schemas(broker)
     api.register("first", '"int"')
     api.register("second", '"long"')
-    assert broker.expect_turns(lambda: api.register("third", '"float"'), [JOURNAL], background="penstock-last-schema-id") == 3
+    assert broker.expect_turns(lambda: api.register("third", '"float"'), [JOURNAL], ["penstock-last-schema-id.tmp"], [ROOT]) == 3
     broker.stop()
 
 
@@ -102,4 +103,5 @@ def an_import_is_split_to_fit_the_limits():
 
 skip_in_memory()
 run(requests_see_earlier_changes_and_end_at_a_failed_one, each_request_needs_its_permission_and_a_change_also_that_for_the_registry,
-    the_subjects_of_an_import_share_their_syncs, an_import_is_split_to_fit_the_limits, a_registration_waits_for_one_sync)
+    the_subjects_of_an_import_share_their_syncs, an_import_is_split_to_fit_the_limits,
+    a_registration_waits_for_the_syncs_of_its_record_and_of_the_last_id)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from tests.harness.penstock import BUILD, Broker, run
 from tests.harness.restoring import KEEP_ROUNDS, BackedUpBroker
-from tests.harness.schemas import Schemas, avro_record
+from tests.harness.schemas import Schemas
 
 
 def start_with_two_schemas(name):
@@ -32,17 +32,6 @@ def lost_ids_are_reported_and_skipped():
         api.do("PUT", "/mode/second", {"mode": "IMPORT"})
         assert api.register("second", '"long"', id=2, version=1) == 2
         broker.stop()
-
-
-def a_power_cut_may_leave_any_older_id_in_the_file():
-    broker, api, _ = start_with_two_schemas("older")
-    for schema_id, text in enumerate(("1\n", "1\n\0"), 3):
-        broker.lose_power()
-        Path(broker.dir, "penstock-last-schema-id").write_text(text)
-        broker.start()
-        assert api.register("s", avro_record("R", **{"f%d" % schema_id: 0})) == schema_id
-        assert not broker.has_logged("registry.lost") and not broker.has_logged("registry.last_id")
-    broker.stop()
 
 
 def without_a_loss_the_log_is_read_only_once():
@@ -109,4 +98,4 @@ def a_bucket_that_is_older_than_the_topic_skips_ids_too():
 
 run(lost_ids_are_reported_and_skipped, a_damaged_file_is_written_again, the_registry_works_after_its_last_batch_was_given_up,
     a_failed_write_of_the_file_is_reported_and_keeps_the_old_id, a_bucket_that_is_older_than_the_topic_skips_ids_too,
-    without_a_loss_the_log_is_read_only_once, a_power_cut_may_leave_any_older_id_in_the_file)
+    without_a_loss_the_log_is_read_only_once)

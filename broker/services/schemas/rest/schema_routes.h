@@ -8,4 +8,5 @@ const struct http_route *schema_routes(unsigned *ret_count); /* static */
 /* Serves a GET of `target`, which is below the registry's root, for the user of another request. Replaces the
  * content of `body`, and returns the HTTP status. Thread: that request's handler, which it may block. */
 int schema_routes_get(struct http_call *http, const char *target, struct buf *body);
+
 #endif
