@@ -98,6 +98,16 @@ static void lose_files(const char *dir, const char *pattern)
     globfree(&found);
 }
 
+/* A repair sets the old files aside. */
+static bool was_repaired(const char *dir)
+{
+    glob_t found;
+    bool has_match = glob(path_in(dir, METADATA_DIR_NAME "?*"), 0, NULL, &found) == 0;
+
+    globfree(&found);
+    return has_match;
+}
+
 static void crash(struct run *run)
 {
     struct metadata_settings settings = run->settings;
@@ -113,6 +123,7 @@ static void crash(struct run *run)
     settings.dir = run->image;
     settings.files = &unsynced_files;
     open_at(&settings, &md);
+    assert_true(run->is_idle || !was_repaired(run->image));
     assert_true(run->seen_count < SEEN_MAX);
     run->seen[run->seen_count++] = state_of(md);
     metadata_allocate_producer_ids(md, &first_id, &op);
@@ -121,6 +132,12 @@ static void crash(struct run *run)
     image = metadata_acquire(md);
     assert_null(metadata_configs_find(image, METADATA_RESOURCE_BROKER, STR_LITERAL(""))); /* no pause */
     metadata_release(image);
+    metadata_close(md);
+    if (run->is_idle)
+        return;
+    lose_files(run->image, METADATA_COPY_FILE); /* the start has given the log all that it took from there */
+    open_at(&settings, &md);
+    assert_true(state_of(md) == run->seen[run->seen_count - 1]);
     metadata_close(md);
 }
 

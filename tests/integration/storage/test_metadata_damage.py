@@ -70,8 +70,16 @@ def a_power_cut_may_leave_the_last_change_in_either_file():
         for path, content in hidden.items():
             path.write_bytes(content)
         broker.lose_power()
-        assert "all is well: 2 topics" in broker.start().cli("status")
+        assert "all is well: 2 topics" in broker.start().cli("status") and not broker.has_logged("metadata.repaired")
         broker.stop()
+        Path(broker.dir, COPY).unlink()
+        assert topics_after_a_start(broker) == ["first", "second"]
+
+
+def a_lost_last_change_is_reported_if_the_log_has_had_it():
+    broker, segment, size, _ = killed("had", keeps_copy=True)
+    os.truncate(segment, size)
+    assert topics_after_a_start(broker) == ["first", "second"] and broker.has_logged("metadata.repaired")
 
 
 def a_running_broker_writes_lost_files_again():
@@ -205,4 +213,5 @@ run(a_start_repairs_the_log_from_the_second_copy, a_running_broker_writes_lost_f
     a_copy_that_misses_a_change_is_removed_and_reported, damage_without_a_copy_stops_the_start,
     a_torn_append_is_cut_whatever_it_holds, a_shortened_segment_pauses_cleanup_and_opens_no_access,
     a_shortened_segment_stops_a_node_with_users, a_lost_segment_without_a_copy_stops_the_start,
-    a_lost_segment_after_a_snapshot_stops_the_start, access_returns_without_a_restart, a_power_cut_may_leave_the_last_change_in_either_file)
+    a_lost_segment_after_a_snapshot_stops_the_start, access_returns_without_a_restart, a_power_cut_may_leave_the_last_change_in_either_file,
+    a_lost_last_change_is_reported_if_the_log_has_had_it)

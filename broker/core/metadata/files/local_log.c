@@ -461,6 +461,19 @@ static enum pst_status begin_metadata_repair(struct local_log *log, bool has_los
     return status;
 }
 
+/* The batch must be durable here before the copy that has it is replaced. */
+static enum pst_status complete_last_append(struct local_log *log, struct str batch)
+{
+    struct appended_file *segment = &log->segment;
+    enum pst_status status = file_write_all(log->files, segment->fd, batch.at, batch.length, segment->bytes);
+
+    if (status != PST_OK)
+        return status;
+    segment->bytes += (int64_t)batch.length;
+    sync_appended(log, 0);
+    return segment->is_synced ? PST_OK : PST_IO;
+}
+
 static enum pst_status continue_metadata_log(struct local_log *log, const struct local_scan *scan)
 {
     const struct local_source *found = &scan->sources[LOCAL_FOLDER];
@@ -491,6 +504,8 @@ static enum pst_status continue_metadata_log(struct local_log *log, const struct
         if (log->files->ftruncate(segment->fd, segment->bytes) != 0 || log->files->fsync(segment->fd) != 0)
             status = pst_status_of_errno(errno);
     }
+    if (status == PST_OK && found->unwritten.length > 0)
+        status = complete_last_append(log, found->unwritten);
     if (scan->is_copy_current &&
         open_appended(log, &log->copy, 0, scan->sources[LOCAL_COPY].file_bytes) != PST_OK)
         close_appended(log, &log->copy);

@@ -105,6 +105,19 @@ static struct end_evidence read_end_evidence(struct local_scan *scan, const char
     return evidence;
 }
 
+/* The log and the copy are synced at the same time, so a power cut can leave the last batch in the copy
+ * alone. That is no damage, unless a file shows that the log has had the batch. */
+static enum pst_status take_unfinished_append(struct local_scan *scan, const struct end_evidence *evidence)
+{
+    struct local_source *log = &scan->sources[LOCAL_FOLDER];
+    const struct local_source *copy = &scan->sources[LOCAL_COPY];
+
+    if (!log->has_tail || log->fault[0] != '\0' || position_is_before(log->tail, evidence->synced) ||
+        copy->count == 0 || copy->batches[copy->count - 1].offset != log->tail_offset)
+        return PST_OK;
+    return local_source_add_unwritten(log, &copy->batches[copy->count - 1]);
+}
+
 /* Merges the first source_count sources, and returns whether the result has no gap. */
 static bool merge_sources(struct local_scan *scan, unsigned source_count)
 {
@@ -213,6 +226,8 @@ enum pst_status local_scan_run(const char *dir, const char *backup_dir, const ch
     if (status == PST_OK)
         status = add_scan_source(ret, LOCAL_COPY, dir, cluster_id);
     evidence = read_end_evidence(ret, dir);
+    if (status == PST_OK)
+        status = take_unfinished_append(ret, &evidence);
     if (status == PST_OK && log->fault[0] == '\0')
         status = try_sources(ret, &evidence, LOCAL_FOLDER + 1, METADATA_INTACT);
     if (backup_dir != NULL && ret->end_offset == 0) /* a directory that has a backup is not new */

@@ -9,7 +9,7 @@
 
 enum metadata_condition {
     METADATA_ABSENT,     /* the directory belongs to a cluster's member, or the broker has never run */
-    METADATA_INTACT,     /* at most an unfinished append is cut, or the second copy is written again */
+    METADATA_INTACT,     /* at most an unfinished append is cut or completed, or the copy is written again */
     METADATA_REPAIRABLE, /* the second copy has all that is damaged; a start would repair it too */
     METADATA_IN_BACKUP,  /* the backup has all that is damaged */
     METADATA_LOST,       /* changes are lost, or nothing proves that none is */

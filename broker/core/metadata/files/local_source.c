@@ -116,6 +116,17 @@ static bool add_source_batch(struct local_source *source, const char *at,
     return true;
 }
 
+enum pst_status local_source_add_unwritten(struct local_source *source, const struct local_batch *batch)
+{
+    if (!ARRAY_RESERVE(source->batches, source->capacity, source->count + 1))
+        return PST_NOMEM;
+    source->batches[source->count++] = *batch;
+    source->unwritten = batch->bytes;
+    source->tail_offset = batch->end_offset;
+    source->known_end = max_i64(source->known_end, batch->end_offset);
+    return PST_OK;
+}
+
 /* The CRC covers neither the offset nor the epoch. */
 static bool is_next_in_source(const struct local_source *source, const struct record_batch_info *info,
                               bool follows_damage)

@@ -38,6 +38,7 @@ struct local_source {
     int64_t tail_offset;          /* the offset that follows that part */
     int64_t torn_bytes;           /* after that part */
     int64_t file_bytes;
+    struct str unwritten; /* the last of `batches`, if it belongs after the intact part but is not there */
 
     /* private */
     size_t capacity;
@@ -50,6 +51,9 @@ struct local_source {
 MUST_CHECK enum pst_status local_source_read_folder(const char *dir, struct local_source *source);
 MUST_CHECK enum pst_status local_source_read_copy(const char *dir, const char *cluster_id,
                                                   struct local_source *source);
+/* Adds the batch that follows the tail. Its bytes are borrowed. */
+MUST_CHECK enum pst_status local_source_add_unwritten(struct local_source *source,
+                                                      const struct local_batch *batch);
 void local_source_free(struct local_source *source); /* leaves it zeroed */
 
 bool local_segment_parse(const char *name, int64_t *ret_base);
