@@ -14,7 +14,6 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <sys/uio.h>
 #include <unistd.h>
 
 /* A slice this close to the log end is assumed to be in the page cache. */
@@ -167,11 +166,10 @@ static void scan_rest_of_page(const struct scan_start *origin, int64_t offset, i
     uint8_t page[SMALLEST_PAGE_BYTES];
     int64_t from = *position + batch->size_bytes;
     int64_t to = min_i64((*position / SMALLEST_PAGE_BYTES + 1) * SMALLEST_PAGE_BYTES, origin->size_bytes);
-    struct iovec part = {page, (size_t)(to - from)};
     struct record_batch_info next;
 
     if (to - from < RECORD_BATCH_HEADER_BYTES ||
-        preadv2(origin->segment->fd, &part, 1, from, RWF_NOWAIT) != to - from)
+        segment_read_once(origin->segment, page, (size_t)(to - from), from, false) != to - from)
         return;
     for (int64_t at = from; batch->last_offset < offset && to - at >= RECORD_BATCH_HEADER_BYTES;
          at += next.size_bytes) {

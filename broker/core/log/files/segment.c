@@ -782,12 +782,26 @@ int64_t segment_stored_timestamp(const struct segment *segment)
     return timestamp_ms > 0 ? timestamp_ms : NO_TIMESTAMP; /* 0 is the padding of a preallocated index */
 }
 
+ssize_t segment_read_once(const struct segment *segment, void *to, size_t length, int64_t position, bool wait)
+{
+    struct iovec part = {to, length};
+    bool has_failed = false;
+    ssize_t got;
+
+    do
+        got = preadv2(segment->fd, &part, 1, position, wait ? 0 : RWF_NOWAIT);
+    while (got < 0 && segment_should_read_again(&has_failed));
+    if (got < 0 && errno == EOPNOTSUPP) /* overlayfs and tmpfs refuse the flag */
+        got = pread(segment->fd, to, length, position);
+    if (got < (ssize_t)length) /* even a read that does not wait starts to load the page */
+        segment_note_cold(segment, position);
+    return got;
+}
+
 enum pst_status segment_read_header(const struct segment *segment, int64_t position, int64_t end, bool wait,
                                     struct record_batch_info *ret)
 {
     uint8_t raw[RECORD_BATCH_HEADER_BYTES];
-    struct iovec part = {raw, sizeof raw};
-    bool has_failed = false;
     enum pst_status status;
     ssize_t got;
 
@@ -800,13 +814,7 @@ enum pst_status segment_read_header(const struct segment *segment, int64_t posit
         return PST_AGAIN;
     if (wait)
         segment_note_read(segment, position, sizeof raw);
-    do
-        got = preadv2(segment->fd, &part, 1, position, wait ? 0 : RWF_NOWAIT);
-    while (got < 0 && segment_should_read_again(&has_failed));
-    if (got < 0 && errno == EOPNOTSUPP)
-        got = pread(segment->fd, raw, sizeof raw, position);
-    if (got < (ssize_t)sizeof raw) /* even a read that does not wait starts to load the page */
-        segment_note_cold(segment, position);
+    got = segment_read_once(segment, raw, sizeof raw, position, wait);
     if (got < 0 && wait)
         note_failed_read(segment);
     if (got < 0)

@@ -255,6 +255,10 @@ void segment_move_txns(struct segment *to, struct segment *from);
 /* Forgets what was known about a segment whose file turns out to have lost bytes. */
 void segment_forget_contents(struct segment *segment);
 
+/* Reads a few bytes of an open segment, and returns as pread does. Without `wait`, it reads only what is
+ * cached, if the file system can tell. */
+ssize_t segment_read_once(const struct segment *segment, void *to, size_t length, int64_t position,
+                          bool wait);
 /* segment_read_header reads the header of the batch at `position`. Without `wait`, it returns PST_AGAIN if
  * the page is not cached or the file is closed. Returns PST_EOF at `end`, and PST_CORRUPT if no whole
  * batch is there or the file is missing. */

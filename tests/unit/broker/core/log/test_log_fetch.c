@@ -215,6 +215,8 @@ static void a_damaged_base_offset_does_not_hide_the_batch_before_it(void **state
 static _Atomic ino_t uncached_inode; /* a read that waits resets it */
 static char txn_index_path[PATH_BYTES];
 static _Thread_local unsigned read_calls;
+static _Thread_local bool refuses_nowait;       /* as overlayfs and tmpfs do */
+static _Thread_local void (*before_read)(void); /* runs once; may be NULL */
 
 /* Reads bypass file_ops, so these take the place of the C library's functions. */
 ssize_t cold_preadv2(int fd, const struct iovec *parts, int count, off_t position,
@@ -224,10 +226,18 @@ ssize_t cold_pread_chk(int fd, void *to, size_t length, off_t position, size_t r
 
 ssize_t cold_preadv2(int fd, const struct iovec *parts, int count, off_t position, int flags)
 {
+    void (*run)(void) = before_read;
     struct stat info;
 
     (void)count;
+    before_read = NULL;
+    if (run != NULL)
+        run();
     read_calls++;
+    if (refuses_nowait && (flags & RWF_NOWAIT) != 0) {
+        errno = EOPNOTSUPP;
+        return -1;
+    }
     if (uncached_inode != 0 && fstat(fd, &info) == 0 && info.st_ino == uncached_inode) {
         errno = EAGAIN;
         if ((flags & RWF_NOWAIT) != 0)
@@ -335,6 +345,11 @@ static void small_batches_are_found_with_few_reads(void **state)
         read_calls = 0;
         assert_int_equal(position_of(&fixture, offset), offset * batch_bytes);
         assert_in_range(read_calls, 0, 6);
+        read_calls = 0;
+        refuses_nowait = true;
+        assert_int_equal(position_of(&fixture, offset), offset * batch_bytes);
+        refuses_nowait = false;
+        assert_in_range(read_calls, 0, 12);
     }
     log_fixture_free(&fixture);
 }
@@ -355,7 +370,62 @@ static void an_end_among_the_last_batches_is_found_without_a_read(void **state)
     log_fixture_free(&fixture);
 }
 
-static void a_scan_of_small_batches_stops_at_a_lowered_base_offset(void **state)
+/* The batches have two records and many sizes, so ends fall inside them, and headers cross pages. */
+static void a_slice_of_small_batches_has_those_that_are_wholly_below_its_end(void **state)
+{
+    enum { BATCHES = 2 * LOG_TAIL_BATCHES };
+    int64_t positions[BATCHES + 1] = {0};
+    struct log_fixture fixture;
+    struct log_slice slice;
+
+    (void)state;
+    log_fixture_init(&fixture);
+    log_fixture_open(&fixture, true, 0);
+    for (size_t i = 0; i < BATCHES; i++) {
+        struct batch_spec spec = {.count = 2, .value_bytes = i * 37 % 200, .timestamp_ms = FIXTURE_NOW_MS};
+
+        log_fixture_append(&fixture, &spec);
+        positions[i + 1] = log_size_bytes(fixture.log);
+    }
+    for (int64_t end = 1; end <= 2 * BATCHES; end += 5) {
+        for (int64_t offset = 0; offset < end; offset++) {
+            assert_int_equal(log_fixture_read(fixture.log, offset, end, 1 << 20, &slice), PST_OK);
+            assert_int_equal(slice.length_bytes, positions[end / 2] - positions[offset / 2]);
+            assert_true(slice.length_bytes == 0 || slice.position_bytes == positions[offset / 2]);
+            segment_unref(slice.segment);
+        }
+    }
+    log_fixture_free(&fixture);
+}
+
+static struct log_fixture *rewritten;
+
+static void replace_last_batches_with_larger_ones(void)
+{
+    static const struct batch_spec spec = {.count = 1, .value_bytes = 900, .timestamp_ms = FIXTURE_NOW_MS};
+
+    assert_int_equal(log_truncate(rewritten->log, SMALL_BATCHES - 10), PST_OK);
+    for (int i = 0; i < 10; i++)
+        log_fixture_append(rewritten, &spec);
+}
+
+static void a_read_that_a_truncation_overtakes_keeps_the_positions_of_its_own_file(void **state)
+{
+    struct log_fixture fixture;
+    uint32_t batch_bytes = open_with_small_batches(&fixture);
+    struct log_slice slice;
+
+    (void)state;
+    rewritten = &fixture;
+    before_read = replace_last_batches_with_larger_ones;
+    assert_int_equal(log_read(fixture.log, 1, SMALL_BATCHES - 2, 1 << 20, true, &slice), PST_OK);
+    assert_null(before_read);
+    assert_int_equal(slice.length_bytes, (SMALL_BATCHES - 3) * batch_bytes);
+    segment_unref(slice.segment);
+    log_fixture_free(&fixture);
+}
+
+static void a_scan_of_small_batches_stops_at_a_damaged_header(void **state)
 {
     static const uint8_t zero[8];
     struct log_fixture fixture;
@@ -366,6 +436,9 @@ static void a_scan_of_small_batches_stops_at_a_lowered_base_offset(void **state)
     assert_int_equal(pwrite(fixture.log->segments[0]->fd, zero, sizeof zero, 5 * batch_bytes), sizeof zero);
     assert_int_equal(position_of(&fixture, 4), 4 * batch_bytes);
     assert_int_equal(log_read(fixture.log, 5, SMALL_BATCHES, 1, true, &slice), PST_CORRUPT);
+    /* The length follows the base offset, and now leads beyond the segment's end. */
+    assert_int_equal(pwrite(fixture.log->segments[0]->fd, "\1", 1, 3 * batch_bytes + sizeof zero + 1), 1);
+    assert_int_equal(log_read(fixture.log, 3, SMALL_BATCHES, 1, true, &slice), PST_CORRUPT);
     log_fixture_free(&fixture);
 }
 
@@ -380,7 +453,9 @@ int main(void)
         cmocka_unit_test(a_missing_or_short_transaction_index_ends_the_retries),
         cmocka_unit_test(small_batches_are_found_with_few_reads),
         cmocka_unit_test(an_end_among_the_last_batches_is_found_without_a_read),
-        cmocka_unit_test(a_scan_of_small_batches_stops_at_a_lowered_base_offset),
+        cmocka_unit_test(a_slice_of_small_batches_has_those_that_are_wholly_below_its_end),
+        cmocka_unit_test(a_read_that_a_truncation_overtakes_keeps_the_positions_of_its_own_file),
+        cmocka_unit_test(a_scan_of_small_batches_stops_at_a_damaged_header),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
