@@ -1,6 +1,7 @@
 #include "tests/sim/node/node.h"
 
 #include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/journal.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "common/os/memory_budget.h"
@@ -115,6 +116,7 @@ void node_close(void)
     partition_table_free(node.env.partition_table);
     node_metadata_close();
     network_close();
+    journal_close(node.dir);
     log_dir_close(node.dir);
     log_fixture_free(&node.disk);
     options_free(&node.options);

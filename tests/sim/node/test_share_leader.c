@@ -1,5 +1,7 @@
 /* The leader of a share partition whose coordinator is on broker 2 (broker/core/share/README.md,
  * "Invariants"). */
+#include "broker/core/log/files/log_dir.h"
+#include "broker/core/log/journal_internal.h"
 #include "broker/core/share/state_messages.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/sharing.h"
@@ -384,6 +386,27 @@ static void a_leader_that_is_replaced_before_it_reads_the_record_writes_no_dead_
     assert_int_equal(network_pending(), 0);
 }
 
+static void a_local_coordinator_lets_its_round_wait_for_other_writers(void **state)
+{
+    const struct share_state_item *result;
+    const struct journal *journal;
+
+    (void)state;
+    journal_force_file_bytes(64 << 10);
+    assert_int_equal(journal_open(node.dir, &node.disk.env, NULL), PST_OK);
+    journal = log_dir_journal(node.dir);
+    node_assign(SHARE_STATE_TOPIC, 0, "1", "1");
+    result = CALL(INITIALIZE, "g", .partition = 1, .state_epoch = 1); /* gives the log its ticket */
+    assert_int_equal(result->error, KAFKA_NONE);
+    node.holds_workers = true;
+    result = CALL(INITIALIZE, "g", .partition = 1, .state_epoch = 2);
+    assert_int_equal(journal->paced_batches, 1);
+    assert_false(journal->has_urgent_batch);
+    node.holds_workers = false;
+    node_settle();
+    assert_int_equal(result->error, KAFKA_NONE);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -402,6 +425,7 @@ int main(void)
         TEST(a_record_that_is_acquired_again_is_stored_as_available),
         TEST(a_failed_check_of_the_state_is_not_taken_for_a_new_leader),
         TEST(a_leader_that_is_replaced_before_it_reads_the_record_writes_no_dead_letter),
+        TEST(a_local_coordinator_lets_its_round_wait_for_other_writers),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
