@@ -178,6 +178,7 @@ def all_failures(chosen):
     for page in filter(is_chosen, markdown_files()):
         yield from broken_links(page)
     yield from wrong_limits("broker/core/BUDGETS.md")
+    yield from wrong_limits("broker/services/admin/search/README.md")
     for path in filter(is_chosen, product_sources()):
         yield from unknown_names_in_messages(path)
     yield from broken_installed_links()
