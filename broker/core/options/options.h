@@ -72,6 +72,10 @@ MUST_CHECK enum pst_status options_set(struct broker_options *options, const cha
  * every bad line. */
 MUST_CHECK enum pst_status options_load(struct broker_options *options, const char *path,
                                         struct buf *messages);
+/* Likewise, but skips the lines whose keys do not begin with `key_prefix`. References still find their
+ * providers. */
+MUST_CHECK enum pst_status options_load_part(struct broker_options *options, const char *path,
+                                             const char *key_prefix, struct buf *messages);
 
 /* Appends the effective value, the row's own or its fallback's, as a string. */
 void options_format(const struct broker_options *options, const struct option_row *row, struct buf *out);

@@ -423,6 +423,7 @@ static const char *name_of_known_key(const char *key)
 struct options_loader {
     struct broker_options *options;
     const char *path;
+    const char *key_prefix;
     struct buf *messages;
     bool failed;
 };
@@ -444,6 +445,8 @@ static enum pst_status load_entry(void *arg, const char *key, const char *value,
     char where[512];
     enum pst_status status;
 
+    if (!text_starts_with(key, loading->key_prefix))
+        return PST_OK;
     snprintf(where, sizeof where, "%s:%u", loading->path, line);
     status = options_set_written(loading->options, key, value, where, loading->messages);
     if (status == PST_INVALID) {
@@ -459,7 +462,13 @@ static enum pst_status load_entry(void *arg, const char *key, const char *value,
 
 enum pst_status options_load(struct broker_options *options, const char *path, struct buf *messages)
 {
-    struct options_loader loading = {options, path, messages, false};
+    return options_load_part(options, path, "", messages);
+}
+
+enum pst_status options_load_part(struct broker_options *options, const char *path, const char *key_prefix,
+                                  struct buf *messages)
+{
+    struct options_loader loading = {options, path, key_prefix, messages, false};
     char prefix[512], *text;
     const char *fault;
     size_t length;

@@ -11,7 +11,8 @@
 
 /* ---- the broker's settings file ---- */
 
-static bool load_broker_options(const struct cli *cli, struct store_flags *flags)
+/* The other settings may refer to files and variables that were lost with the broker's machine. */
+static bool load_tier_options(const struct cli *cli, struct store_flags *flags)
 {
     enum pst_status status;
     struct str rest, line;
@@ -21,7 +22,7 @@ static bool load_broker_options(const struct cli *cli, struct store_flags *flags
     flags->options = calloc(1, sizeof *flags->options);
     status = flags->options == NULL ? PST_NOMEM : options_init(flags->options);
     if (status == PST_OK)
-        status = options_load(flags->options, flags->file, &messages);
+        status = options_load_part(flags->options, flags->file, "penstock.tier.", &messages);
     if (status == PST_NOMEM)
         cli_error(cli, "%s", pst_status_text(status));
     for (rest = buf_view(&messages); str_next_part(&rest, '\n', &line);)
@@ -53,7 +54,7 @@ int store_flags_read_file(struct cli *cli, struct store_flags *flags, int url_in
 
     if (flags->file == NULL || cli->argc < url_index)
         return CLI_OK;
-    if (!load_broker_options(cli, flags))
+    if (!load_tier_options(cli, flags))
         return CLI_FAILED;
     from = store_settings_of(flags->options);
     if (from.url[0] == '\0')

@@ -56,5 +56,11 @@ def a_file_without_a_bucket_or_with_a_mistake_is_refused():
     assert FILE + ".absent" in broker.offline("bucket", "verify", "-c", FILE + ".absent", code=1).stderr
 
 
-run(each_command_takes_the_bucket_and_its_keys_from_the_file, a_bucket_that_is_given_twice_and_differently_is_refused,
-    a_file_without_a_bucket_or_with_a_mistake_is_refused)
+def only_the_settings_of_the_store_are_read():
+    """The machine is lost, and with it the other files and variables that the settings name."""
+    lost = private_file("lost", *store.settings(), "ssl.key.password=${file:%s.absent:password}" % SECRETS, "no.such.setting=1")
+    assert not broker.offline("bucket", "verify", "-c", lost).stderr
+
+
+run(only_the_settings_of_the_store_are_read, each_command_takes_the_bucket_and_its_keys_from_the_file,
+    a_bucket_that_is_given_twice_and_differently_is_refused, a_file_without_a_bucket_or_with_a_mistake_is_refused)
