@@ -105,12 +105,15 @@ static struct pst_header *find_schema_header(const struct json_record *line, enu
     return NULL;
 }
 
-/* A flag overrides the schema that a line names. `in_header` may be zero. */
+/* A flag overrides the schema that a line names. A GUID that the registry lacks is another registry's, and
+ * gives way to the subject's latest version. `in_header` may be zero. */
 static bool find_part_schema(struct serializers *all, enum record_part part, struct str topic,
                              int32_t id_of_line, const struct schema_id *in_header)
 {
     struct serializer *it = &all->parts[part];
     struct schema_choice choice = it->choice;
+    size_t problem_length = all->problem.length;
+    enum pst_status status;
 
     if (it->schema == NULL)
         choice.id = id_of_line;
@@ -125,7 +128,12 @@ static bool find_part_schema(struct serializers *all, enum record_part part, str
     it->found_in_header = *in_header;
     buf_reset(&it->found_topic);
     buf_append_str(&it->found_topic, topic);
-    return encoder_find_schema(all->cache, &choice, topic, part, &it->found, &all->problem) == PST_OK;
+    status = encoder_find_schema(all->cache, &choice, topic, part, &it->found, &all->problem);
+    if (status == PST_NOT_FOUND && choice.id_or_guid != NULL) {
+        all->problem.length = problem_length;
+        status = encoder_find_schema(all->cache, &it->choice, topic, part, &it->found, &all->problem);
+    }
+    return status == PST_OK;
 }
 
 /* A string is the value itself if the schema allows that. Otherwise it may hold JSON, as `consume -J` prints
@@ -199,7 +207,7 @@ static bool serialize_part(struct serializers *all, enum record_part part, struc
         return false;
     *bytes = it->bytes.at;
     *length = it->bytes.length;
-    if (header != NULL) {
+    if (header != NULL && it->found->id.bytes[0] == in_header.bytes[0]) { /* both IDs, or both GUIDs */
         header->value = it->bytes.at;
         header->value_bytes = encoder_header_length(it->found, buf_view(&it->bytes));
         *bytes = it->bytes.at + header->value_bytes;

@@ -138,6 +138,19 @@ def a_corrected_record_keeps_its_schema_in_the_header() -> None:
     assert export("by-guid-again", value_format="raw") == export("corrected", value_format="raw").replace("corrected", "by-guid-again")
 
 
+def a_guid_of_another_registry_gives_way_to_the_latest_version() -> None:
+    fill("foreign", [(None, b"\2", {"__value_schema_id": b"\1" + uuid.UUID(registry.versions[OLD - 1]["guid"]).bytes})] * 2)
+    lines = [json.loads(line) for line in consume("foreign", "-s", "auto", "-J").splitlines()]
+    for line in lines:
+        line["headers_base64"][1] = base64.b64encode(b"\1" * 17).decode()
+    printed = "".join(json.dumps(line) + "\n" for line in lines)
+    assert "subject moved-value: the registry does not have it" in produce("moved", printed, "-J", "-s", "value=auto")[1]
+    latest = add("arrived-value", record_of("Arrival", id="long"))
+    assert produce("arrived", printed, "-J", "-s", "value=auto") == (0, "")
+    assert client.read_all("arrived") == [framed(latest, b"\2")] * 2
+    assert [record["headers"] for record in search("arrived")] == [[]] * 2
+
+
 def a_union_of_records_names_the_event() -> None:
     events = add("events-value", [record_of("shop.Paid", id="int"), record_of("shop.Cancelled", id="int")])
     fill("events", [(None, framed(events, data)) for data in (b"\0\2", b"\2\2")])
@@ -212,7 +225,7 @@ broker = Broker("encoding", [*REGISTRY[1::2], "offsets.topic.num.partitions=1", 
                 http=True).start()
 client = broker.client()
 run(the_command_encodes_three_formats, the_command_stops_at_the_first_mismatch, the_api_encodes_and_names_the_field, an_export_gives_the_same_bytes,
-    a_decoded_record_can_be_corrected, a_corrected_record_keeps_its_schema_in_the_header,
+    a_decoded_record_can_be_corrected, a_corrected_record_keeps_its_schema_in_the_header, a_guid_of_another_registry_gives_way_to_the_latest_version,
     a_union_of_records_names_the_event, debeziums_values_are_readable, other_frameworks_records_are_explained,
     the_api_leaves_the_schema_in_its_header, each_context_has_its_own_ids, the_built_in_registry_encodes_too,
     nothing_is_produced_while_the_registry_is_down)
