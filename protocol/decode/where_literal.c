@@ -53,11 +53,30 @@ static bool spells_number(struct str text)
     return json_numbers_compare(text, text, &order);
 }
 
-static bool has_only_characters_of_times(struct str text)
+/* A year, a month or an hour is no instant, but its text is in order with the times that begin with it. */
+static bool is_start_of_time(struct str text)
 {
-    for (size_t i = 0; i < text.length; i++)
-        if (!isdigit((unsigned char)text.at[i]) && memchr("-:.+ TZ", text.at[i], 7) == NULL)
+    static const char form[] = "0000-00-00T00";
+
+    for (size_t i = 0; i < text.length && i < sizeof form - 1; i++)
+        if (form[i] != (isdigit((unsigned char)text.at[i]) ? '0' : text.at[i]))
             return false;
+    return text.length == 4 || text.length == 7 || text.length == 13;
+}
+
+/* True for 2024-5-1 and 2024-02-30, and false for an invoice's number such as 2024-000123. */
+static bool resembles_time(struct str text)
+{
+    size_t digits = 0;
+
+    if (text.length <= YEAR_END + 1 || text.at[YEAR_END] != '-')
+        return false;
+    for (size_t i = 0; i < text.length; i++) {
+        digits = isdigit((unsigned char)text.at[i]) ? digits + 1 : 0;
+        if ((digits == 0 && (i < YEAR_END || memchr("-:.+ TZ", text.at[i], 7) == NULL)) ||
+            (digits > 2 && i > YEAR_END && i <= MINUTE_END))
+            return false;
+    }
     return true;
 }
 
@@ -81,9 +100,8 @@ const char *where_literal_flaw(const struct where_literal *literal, enum field_s
     if (literal->is_time)
         return NULL;
     if (source != FIELD_OF_TIMESTAMP)
-        return literal->orders_times && literal->text.length > YEAR_END &&
-                       literal->text.at[YEAR_END] == '-' && has_only_characters_of_times(literal->text)
-                   ? "expected a whole date or time, such as '2024-05-01' or '2024-05-01T13:00'; to select "
+        return literal->orders_times && resembles_time(literal->text) && !is_start_of_time(literal->text)
+                   ? "expected a date or time, such as '2024-05-01' or '2024-05-01T13:00'; to select "
                      "by text, use matches"
                    : NULL;
     if (json_numbers_compare(literal->text, STR_LITERAL(OTHER_UNIT_MIN), &order) && order < 0)
@@ -129,12 +147,12 @@ static bool read_field_time(const struct where_literal *literal, enum field_sour
     return true;
 }
 
-/* The order of the bytes of a time and of another text says nothing. But a year is in order with the times,
- * and a plain date with the texts that begin with one, such as 2024-05-01/order-7. */
+/* The order of the bytes of a time and of another text says nothing. A plain date may still select the texts
+ * that begin with one, such as 2024-05-01/order-7. */
 static bool is_time_beside_text(const struct where_literal *literal, struct str text)
 {
     if (!literal->is_time)
-        return literal->orders_times && !(literal->text.length == YEAR_END && spells_number(literal->text)) &&
+        return literal->orders_times && !is_start_of_time(literal->text) &&
                read_written_time(text, &(struct time_value){0});
     return literal->orders_times && !spells_number(literal->text) &&
            !(literal->text.length == 10 && begins_with_date(literal->text) && begins_with_date(text));

@@ -11,7 +11,7 @@
     "\"a b\":1,\"offset\":1,\"notes\":2,\"at\":\"2024-05-01T13:00:00Z\",\"items\":[{\"n\":1},{\"n\":5}]}"
 
 #define EXPECTED_DATE                                                                                        \
-    "expected a whole date or time, such as '2024-05-01' or '2024-05-01T13:00'; to select by text, use "     \
+    "expected a date or time, such as '2024-05-01' or '2024-05-01T13:00'; to select by text, use "           \
     "matches"
 #define EXPECTED_TIME                                                                                        \
     "expected a time in quotes, such as '2024-05-01T13:00+02:00' or '-1h', or milliseconds since 1970"
@@ -156,8 +156,9 @@ static void a_time_is_not_ordered_against_other_text(void **state)
     (void)state;
     expect_all((const char *[]){"java = '2024-05-01T10:00Z'", "sql = '2024-05-01T10:00Z'",
                                 "go = '2024-05-01T10:00:00.5Z'", "id between '2024-05-01' and '2024-05-02'",
-                                "tel between '+47' and '+48'", "mail != '2024-05-01'", "id > '2024-05-01/a'",
-                                "id != '2024-5-1'", "id contains '2024-05'", NULL},
+                                "tel between '+47' and '+48'", "at > '2024-04'", "at < '2024-05-01T11'",
+                                "id between '2024-000123' and '2025-000123'", "mail != '2024-05-01'",
+                                "id > '2024-05-01/a'", "id != '2024-5-1'", "id contains '2024-05'", NULL},
                texts, PST_OK);
     expect_all((const char *[]){"java > '2024-05-01T11:00Z'", "sql > '-1h'", "mail > '-1h'", "id > '-1h'",
                                 "none < '2024-05-01'", "mail not between '2024-05-01' and '2024-05-02'",
@@ -269,7 +270,8 @@ static void mistakes_are_located(void **state)
         {"a is 5", "where: at \"5\": expected is null or is not null"},
         {"partition in (1, true)", "where: at \"true)\": expected a number"},
         {"at < '2024-5-1'", "where: at \"'2024-5-1'\": " EXPECTED_DATE},
-        {"at > '2024-04'", "where: at \"'2024-04'\": " EXPECTED_DATE},
+        {"at > '2024-4'", "where: at \"'2024-4'\": " EXPECTED_DATE},
+        {"at > '2024-04-01 9:00'", "where: at \"'2024-04-01 9:00'\": " EXPECTED_DATE},
         {"at between '2024-02-01' and '2024-02-30'", "where: at \"'2024-02-30'\": " EXPECTED_DATE},
         {"timestamp > 1714568400", "where: at \"1714568400\": " EXPECTED_TIME},
         {"timestamp > 1714568400.5", "where: at \"1714568400.5\": " EXPECTED_TIME},
