@@ -427,10 +427,11 @@ static enum pst_status refuse_beside_rival(const struct erasure *erasure)
     status =
         store_get_bytes(erasure->index->store, erasure->rival.text, 0, STORE_TO_END, &name, erasure->error);
     if (status == PST_OK && name.length > 0)
-        status =
-            store_fail(erasure->error, PST_BUSY,
-                       "wait for its end, or repeat it if it has stopped, and then run this command again",
-                       "the erasure of %.*s has not finished", STR_FORMAT(buf_view(&name)));
+        status = store_fail(erasure->error, PST_BUSY,
+                            "wait for its end, or repeat it if it has stopped; delete the object only if the "
+                            "bucket no longer has that topic",
+                            "the erasure of %.*s has not finished, as the object %s shows",
+                            STR_FORMAT(buf_view(&name)), erasure->rival.text);
     else if (status == PST_OK || status == PST_NOT_FOUND)
         status = store_fail(erasure->error, PST_BUSY, "run the command again", "another erasure was running");
     buf_free(&name);

@@ -137,6 +137,18 @@ def an_unfinished_erasure_excludes_others_until_it_is_repeated() -> None:
     check_erased()
 
 
+def the_refusal_names_a_flag_that_has_outlasted_its_topic() -> None:
+    """An erasure was killed, its topic's rounds have expired since, and no sweep has deleted the flag."""
+    reset_bucket()
+    flag = next(iter(OBJECTS)).split("/")[0] + "/erased/" + "B" * 21 + "A"
+    store.objects[flag], store.modified[flag] = b"expired", time.time()
+    assert "no deleted topic" in broker.look("erase", "expired", "--execute", code=1).errors
+    assert flag in broker.look("erase", "cards", "--execute", code=1).errors
+    del store.objects[flag]
+    broker.look("erase", "cards", "--execute")
+    check_erased()
+
+
 def erasures_that_begin_together_do_not_block_each_other_for_good() -> None:
     """Each has looked for the other's flag before that was stored."""
     reset_bucket()
@@ -170,5 +182,5 @@ def an_erasure_that_may_have_undone_another_fails() -> None:
 
 
 run(packs_are_rewritten_in_parallel, a_base_is_not_downloaded_for_each_round, a_refused_upload_fails_the_erasure_and_the_next_one_completes_it,
-    room_for_one_upload_is_enough, an_unfinished_erasure_excludes_others_until_it_is_repeated,
+    room_for_one_upload_is_enough, an_unfinished_erasure_excludes_others_until_it_is_repeated, the_refusal_names_a_flag_that_has_outlasted_its_topic,
     erasures_that_begin_together_do_not_block_each_other_for_good, an_erasure_that_may_have_undone_another_fails)
