@@ -494,7 +494,7 @@ bool search_piece(struct search *search, struct search_source *source, int64_t *
     if (*offset >= end)
         return false;
     while (wait_for_quota(search)) {
-        uint64_t before_bytes = search->cold_bytes;
+        uint64_t read_bytes = search->read_bytes, cold_bytes = search->cold_bytes;
         int64_t began_us;
         bool has_more;
 
@@ -503,7 +503,7 @@ bool search_piece(struct search *search, struct search_source *source, int64_t *
         search->piece_until_us = 0;
         search->ends_piece = false;
         has_more = recheck_topic(search) == 0 || read_piece(search, source, offset, end, fn);
-        search_turn_pace(began_us, search->cold_bytes - before_bytes);
+        search_turn_pace(began_us, search->read_bytes - read_bytes, search->cold_bytes - cold_bytes);
         search_turn_end(&search->turn);
         if (!decoder_is_waiting(&search->display.decoder))
             return has_more;

@@ -1,5 +1,7 @@
 #include "broker/services/admin/search/search_turns.h"
 
+#include "common/minmax.h"
+#include "common/os/memory.h"
 #include "common/os/monotonic_cond.h"
 
 #include <unistd.h>
@@ -9,12 +11,14 @@
 static pthread_once_t turns_once = PTHREAD_ONCE_INIT;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards both lists */
 static pthread_cond_t turns_changed;
+static unsigned cpu_count;
 static struct list running = {.next = &running, .previous = &running};
 static struct list waiting = {.next = &waiting, .previous = &waiting};
 
 static void init_turns(void)
 {
     monotonic_cond_init(&turns_changed);
+    cpu_count = cpu_count_allowed();
 }
 
 static struct search_turn *turn_at(struct list *link)
@@ -103,9 +107,29 @@ void search_turn_end(struct search_turn *turn)
     pthread_mutex_unlock(&lock);
 }
 
-void search_turn_pace(int64_t since_us, uint64_t cold_bytes)
+static size_t count_searches_in(struct list *searches)
 {
-    int64_t due_us = since_us + (int64_t)cold_bytes * 1000000 / SEARCH_BYTES_PER_SECOND;
+    size_t count = 0;
+
+    LIST_FOR_EACH (link, searches)
+        count++;
+    return count;
+}
+
+static bool searches_leave_a_cpu_free(void)
+{
+    size_t count;
+
+    pthread_mutex_lock(&lock);
+    count = count_searches_in(&running) + count_searches_in(&waiting);
+    pthread_mutex_unlock(&lock);
+    return min_size(count, SEARCH_TURNS) < cpu_count;
+}
+
+void search_turn_pace(int64_t since_us, uint64_t read_bytes, uint64_t cold_bytes)
+{
+    uint64_t limited_bytes = searches_leave_a_cpu_free() ? cold_bytes : read_bytes;
+    int64_t due_us = since_us + (int64_t)limited_bytes * 1000000 / SEARCH_BYTES_PER_SECOND;
     int64_t wait_us = due_us - clock_monotonic_us(&real_clock);
 
     if (wait_us > 0) /* a throttle */
@@ -114,11 +138,10 @@ void search_turn_pace(int64_t since_us, uint64_t cold_bytes)
 
 unsigned search_turns_waiting(void)
 {
-    unsigned count = 0;
+    unsigned count;
 
     pthread_mutex_lock(&lock);
-    LIST_FOR_EACH (link, &waiting)
-        count++;
+    count = (unsigned)count_searches_in(&waiting);
     pthread_mutex_unlock(&lock);
     return count;
 }

@@ -14,7 +14,7 @@
 #define SEARCH_TURNS            2u
 #define SEARCH_STEP_US          10000
 #define SEARCH_TURN_US          40000
-#define SEARCH_BYTES_PER_SECOND INT64_C(200000000) /* for each turn; the page cache has no such limit */
+#define SEARCH_BYTES_PER_SECOND INT64_C(200000000) /* for each turn */
 
 struct search_turn {
     struct str user;  /* in; borrowed */
@@ -25,8 +25,9 @@ struct search_turn {
 /* Waits for a turn. */
 void search_turn_begin(struct search_turn *turn);
 void search_turn_end(struct search_turn *turn);
-/* Sleeps long enough to keep to SEARCH_BYTES_PER_SECOND. Call it during a turn. */
-void search_turn_pace(int64_t since_us, uint64_t cold_bytes);
+/* Sleeps long enough to keep to SEARCH_BYTES_PER_SECOND. While the searches leave a CPU to the producers and
+ * consumers, only `cold_bytes` count: the part of `read_bytes` that was not cached. Call it during a turn. */
+void search_turn_pace(int64_t since_us, uint64_t read_bytes, uint64_t cold_bytes);
 /* Returns how many searches wait for a turn. */
 unsigned search_turns_waiting(void);
 
