@@ -3,6 +3,7 @@
 
 #include "broker/core/metadata/image/image_entries.h"
 #include "broker/core/metadata/local.h"
+#include "common/bisect.h"
 #include "protocol/error_codes.h"
 
 #include "msg/access_control_entry_record.h"
@@ -291,15 +292,11 @@ static bool list_acls(struct acl_removal *removal)
 static void find_listed_name(const struct acl_removal *removal, struct str name, size_t *ret_first,
                              size_t *ret_end)
 {
-    const struct listed_acl *listed = removal->listed, wanted = {.acl.name = name};
-    const struct listed_acl *any =
-        bsearch(&wanted, listed, removal->listed_count, sizeof *listed, compare_listed_acls);
-    size_t first = any == NULL ? 0 : (size_t)(any - listed), end = first;
+    const struct listed_acl *listed = removal->listed;
+    size_t first, end;
 
-    while (first > 0 && str_equal(listed[first - 1].acl.name, name))
-        first--;
-    while (end < removal->listed_count && (str_is_null(name) || str_equal(listed[end].acl.name, name)))
-        end++;
+    BISECT(first, removal->listed_count, str_compare(listed[first].acl.name, name) < 0);
+    BISECT(end, removal->listed_count, str_is_null(name) || str_compare(listed[end].acl.name, name) <= 0);
     *ret_first = first;
     *ret_end = end;
 }

@@ -2,12 +2,13 @@
 
 #include "common/array.h"
 #include "protocol/access/topic_name.h"
+#include "protocol/ops/part_list.h"
 
 #include <ctype.h>
 #include <stdlib.h>
 
 const char *const apply_entity_types[APPLY_ENTITY_PARTS] = {"user", "client-id", "ip"};
-const char *const apply_link_keys[APPLY_LINK_KEYS] = {"penstock.copy.of", "penstock.deliver.to"};
+const char *const apply_link_keys[APPLY_LINK_KEYS] = {FILTERED_TOPIC_SETTING, DELAY_TOPIC_SETTING};
 
 static bool copy_item_strings(struct arena *arena, struct apply_item *item)
 {

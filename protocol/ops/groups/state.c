@@ -1,6 +1,7 @@
 #include "protocol/ops/groups/state.h"
 
 #include "common/array_length.h"
+#include "common/bisect.h"
 #include "common/os/clock.h"
 #include "protocol/api.h"
 
@@ -30,17 +31,10 @@ struct group_batch {
 /* Returns the place of the batch's first group whose name is not below `name`. */
 static struct group_state **first_group_from(struct group_batch *batch, struct str name)
 {
-    int32_t low = 0;
+    size_t at;
 
-    for (int32_t high = batch->count; low < high;) {
-        int32_t middle = (low + high) / 2;
-
-        if (str_compare(batch->names[middle], name) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return batch->at + low;
+    BISECT(at, (size_t)batch->count, str_compare(batch->names[at], name) < 0);
+    return batch->at + at;
 }
 
 /* A response may have its groups in any order, and a batch may have a name twice. */

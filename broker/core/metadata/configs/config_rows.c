@@ -1,6 +1,7 @@
 #include "broker/core/metadata/configs/config_rows.h"
 
 #include "broker/core/options/options.h"
+#include "common/bug.h"
 #include "common/minmax.h"
 #include "common/text/iso_duration.h"
 #include "common/text/properties.h"
@@ -88,6 +89,7 @@ const struct option_row *config_row_option(const struct config_row *row)
 
     if (row->option == NULL)
         return NULL;
+    BUG_ON(row < config_rows || row >= config_rows + CONFIG_COUNT);
     if (found[row - config_rows] == NULL)
         found[row - config_rows] = options_find(row->option);
     return found[row - config_rows];

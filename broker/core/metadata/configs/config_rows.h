@@ -74,7 +74,8 @@ extern const struct config_row config_rows[CONFIG_COUNT];
 /* Returns NULL if this type of resource has no such setting. */
 const struct config_row *config_row_find(enum metadata_resource resource, struct str name);
 unsigned config_row_count(enum metadata_resource resource);
-/* Returns the broker option that holds the row's default, or NULL. */
+/* Returns the broker option that holds the row's default, or NULL. A row that names an option must be one of
+ * config_rows. */
 const struct option_row *config_row_option(const struct config_row *row);
 
 static inline bool config_is_list(const struct config_row *row)
