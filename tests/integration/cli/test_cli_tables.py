@@ -9,7 +9,9 @@ import subprocess
 import unicodedata
 
 from tests.cluster.links import Link
+from tests.harness.groups import commit_request
 from tests.harness.http_api import AUTHORIZER
+from tests.harness.messages import ask
 from tests.harness.penstock import TMP, Broker, run, wait_for
 from tests.harness.tables import assert_json_has_table, table_rows
 from tests.harness.terminal import on_terminal
@@ -242,6 +244,15 @@ def a_denied_figure_is_a_dash():
     assert (listed["records"], listed["bytes"], listed["retention"]) == (290, None, None)
 
 
+def groups_in_any_order_get_their_own_offsets():
+    """The preview of a deletion reads the groups in the order in which the broker lists them."""
+    client, names = broker.client(), ["reader-%d" % (i * 7 % 20) for i in range(20)]
+    assert client.create_topic("read")[0] == 0
+    for name in names:
+        assert ask(client, "OffsetCommit", 8, commit_request(name, {("read", 0): 0}))["topics"][0]["partitions"][0]["errorCode"] == 0
+    assert "lose their offsets: %s, and 10 more" % ", ".join(sorted(names)[:10]) in shown("topics delete read --dry-run", columns=200)
+
+
 def a_silent_leader_costs_only_its_figures():
     with socket.create_server(("127.0.0.1", 0)) as silent:
         broker.stop()
@@ -255,4 +266,4 @@ run(one_is_singular, topics_show_their_figures, groups_show_members_and_lag, nam
     json_has_every_figure, quiet_prints_only_names, a_long_value_breaks_only_between_words, dead_letters_show_their_failures,
     a_pipe_gets_long_cells_and_long_lists_whole, a_terminal_without_a_size_gets_whole_rows,
     only_the_headings_are_bold, a_group_does_not_wait_for_the_one_before, a_denied_figure_is_a_dash,
-    a_silent_leader_costs_only_its_figures)
+    groups_in_any_order_get_their_own_offsets, a_silent_leader_costs_only_its_figures)
