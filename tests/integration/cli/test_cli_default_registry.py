@@ -167,7 +167,7 @@ def an_address_of_another_cluster_is_not_used() -> None:
 def a_certificate_is_a_login_too() -> None:
     penstock("certs mutual --host localhost")
     penstock("certs mutual --client ann")
-    broker = SecuredBroker("mutual", ["penstock.http.listener=https://:9644"]).start()
+    broker = SecuredBroker("mutual", ["penstock.http.listener=https://:9644", "log.dirs=" + os.path.join(TMP, "mutual/data")]).start()
     penstock("schemas register s - --type avro -F mutual/ann.properties", b'"int"')
     assert penstock("schemas list -q -F mutual/ann.kcat") == b"s\n"
     broker.stop()
