@@ -169,6 +169,7 @@ static void respond_with_redrive_failure(const struct http_redrive *redrive)
         [REMEDY_SHARE_GROUP] = {"progress_group",
                                 ": to choose the dead letters of a share group, use share_group"},
         [REMEDY_NEW_PLAN] = {"plan", "; nothing was changed, so make a new plan"},
+        [REMEDY_COUNT] = {"count", ""},
     };
     const struct redrive_result *result = &redrive->result;
     char room[REDRIVE_DONE_BYTES], text[sizeof result->problem + 200];

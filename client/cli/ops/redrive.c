@@ -183,14 +183,15 @@ static void print_discarded(const struct redrive_command *command, const struct 
 {
     struct buf *json;
 
+    if (result->sent > 0 && !command->cli.json)
+        printf("%s %" PRId64 " back, which an interrupted redrive had begun to send\n",
+               command->options.is_dry_run ? "would send" : "sent", result->sent);
     if (command->options.is_dry_run) {
         cli_print_preview(&command->cli, "discard from", "queue", command->options.topic.at,
                           result->discarded, "jobs");
         return;
     }
     if (!command->cli.json) {
-        if (result->sent > 0)
-            printf("sent %" PRId64 " back, which an interrupted redrive had begun to send\n", result->sent);
         printf("discarded %" PRId64, result->discarded);
         end_outcome_line(result);
         return;
@@ -212,6 +213,7 @@ static void report_redrive_failure(const struct redrive_command *command, const 
         [REMEDY_DOUBT] = ": choose --in-doubt send or --in-doubt skip",
         [REMEDY_SHARE_GROUP] = ": to choose the dead letters of a share group, use --share instead of -g",
         [REMEDY_NEW_PLAN] = "",
+        [REMEDY_COUNT] = "",
     };
     char done[REDRIVE_DONE_BYTES];
     const struct cli *cli = &command->cli;

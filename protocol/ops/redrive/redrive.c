@@ -162,21 +162,34 @@ static bool fill_redriven_batch(struct redrive *run, struct redrive_item item, s
 
 /* ---- the batch of an interrupted run ---- */
 
+/* Ends the run before this offset of the current partition. */
+static bool stop_redrive_at(struct redrive *run, int64_t offset)
+{
+    for (int32_t i = run->partition; run->options->is_dry_run && i < run->result->plan.partition_count; i++)
+        run->result->plan.partitions[i].end = i == run->partition ? offset : 0;
+    run->result->has_more = store_redrive_progress(run);
+    return false;
+}
+
 static bool rebuild_pending_batch(struct redrive *run, int32_t *ret_count)
 {
     const struct pending_batch *batch = &run->progress.pending;
+    const struct redrive_host *host = run->client.host;
     struct redrive_item item;
     enum pst_status status;
 
     *ret_count = 0;
     selection_begin(&run->selection, run->partition, batch->group, batch->end);
     while ((status = selection_peek(&run->selection, &item)) == PST_OK) {
+        if (run->options->is_dry_run && !run->options->discards && host->show != NULL &&
+            !host->show(host->arg, &item))
+            return stop_redrive_at(run, 0);
         if (item.state == REDRIVE_READY) {
             if ((*ret_count)++ == 0 && !begin_redriven_batch(run, &item, 2 * (size_t)BATCH_BYTES))
                 return false;
             if (add_redriven_record(run, &item) != PST_OK)
                 return redrive_out_of_memory(&run->client);
-        } else if (!run->options->skips_missing) {
+        } else if (!run->options->skips_missing && !run->options->is_dry_run) {
             return fail_at_missing_original(run, &item.origin);
         } else if (!selection_pass(&run->selection, &item)) {
             return false;
@@ -185,16 +198,29 @@ static bool rebuild_pending_batch(struct redrive *run, int32_t *ret_count)
     return status == PST_EOF;
 }
 
-/* The batch keeps its producer id and sequence, because the earlier run's request may still be on its way. */
+/* The earlier run's request may still be on its way, so the batch keeps its producer id and sequence, and
+ * cannot be split. A dry run only counts it. */
 static bool resend_pending_batch(struct redrive *run, enum batch_arrival *ret)
 {
     const struct pending_batch *batch = &run->progress.pending;
     struct append_outcome outcome = {0};
+    int64_t allowed = run->options->count_max > 0 ? run->options->count_max - run->result->sent : INT64_MAX;
     int32_t count;
 
+    if (allowed == 0)
+        return stop_redrive_at(run, 0);
     if (!rebuild_pending_batch(run, &count))
         return false;
-    if (count > 0)
+    if (count > allowed) {
+        run->result->remedy = REMEDY_COUNT;
+        return redrive_fail(
+            &run->client, KAFKA_NONE,
+            "an interrupted redrive has left %d dead letters of %.*s %d that can only be sent "
+            "together: give a count of at least %" PRId64,
+            count, STR_FORMAT(run->source.name), run->partition,
+            count + (run->options->is_dry_run ? run->result->sent : 0));
+    }
+    if (count > 0 && !run->options->is_dry_run)
         outcome = target_append(&run->target, batch, run->builder);
     if (outcome.error == KAFKA_NONE) {
         run->result->sent += count;
@@ -214,7 +240,7 @@ static bool settle_pending_batch(struct redrive *run)
 
     if (!target_search_batch(&run->target, batch, &arrival))
         return false;
-    if (arrival == ARRIVAL_ABSENT && !run->options->is_dry_run && !resend_pending_batch(run, &arrival))
+    if (arrival == ARRIVAL_ABSENT && !run->options->only_lists && !resend_pending_batch(run, &arrival))
         return false;
     if (arrival != ARRIVAL_UNKNOWN)
         return end_pending_batch(run, arrival == ARRIVAL_FOUND);
@@ -324,13 +350,8 @@ static bool handle_redrive_item(struct redrive *run, const struct redrive_item *
         run->group = run->selection.group;
     }
     progress_advance(&run->progress, run->group, item->offset);
-    if (has_reached_redrive_limit(run) ||
-        (is_dry_run && host->show != NULL && !host->show(host->arg, item))) {
-        for (int32_t i = run->partition; is_dry_run && i < run->result->plan.partition_count; i++)
-            run->result->plan.partitions[i].end = i == run->partition ? item->offset : 0;
-        run->result->has_more = store_redrive_progress(run);
-        return false;
-    }
+    if (has_reached_redrive_limit(run) || (is_dry_run && host->show != NULL && !host->show(host->arg, item)))
+        return stop_redrive_at(run, item->offset);
     if (progress_key_is_run(run->group) && !require_room_for_run(run))
         return false;
     if (run->options->discards)

@@ -94,7 +94,14 @@ struct redrive_host {
 };
 
 /* The option that gets a user past a failure. The command line and the JSON API spell them differently. */
-enum redrive_remedy { REMEDY_NONE, REMEDY_SKIP_MISSING, REMEDY_DOUBT, REMEDY_SHARE_GROUP, REMEDY_NEW_PLAN };
+enum redrive_remedy {
+    REMEDY_NONE,
+    REMEDY_SKIP_MISSING,
+    REMEDY_DOUBT,
+    REMEDY_SHARE_GROUP,
+    REMEDY_NEW_PLAN,
+    REMEDY_COUNT
+};
 
 struct redrive_result {
     int64_t sent; /* a discard may have to send the batch of an interrupted redrive */

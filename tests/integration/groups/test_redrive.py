@@ -139,6 +139,31 @@ def at_most_1000_jobs_are_in_doubt() -> None:
     assert "offsets 0 to 999 " in redrive("tiny", status=1)
 
 
+def an_unconfirmed_batch_is_planned_and_stays_within_the_count() -> None:
+    fill("counted")
+    proxy.kill_at(PRODUCE, 1, "counted")
+    for flags in (["--dry-run", "-q"], []):
+        assert "a count of at least 100" in redrive("counted", "-c", "99", *flags, status=1)
+    status, problem = broker.ask("POST", "/topics/dlq.counted/redrive", {"topic": "counted", "count": 1})
+    assert (status, problem["field"]) == (409, "count") and arrived("counted") == []
+    assert "would send 100 back" in redrive("counted", "--share", "others", "--dry-run", "-q")
+    assert "would send 101 back" in redrive("counted", "-c", "101", "--dry-run", "-q")
+    assert "sent 101 back" in redrive("counted", "-c", "101") and arrived("counted") == JOBS[:101]
+
+
+def a_count_that_is_used_up_leaves_an_unconfirmed_batch_alone() -> None:
+    client = broker.client()
+    create(client, "spent")
+    create(client, "dlq.spent", partitions=2)
+    send(client, "dlq.spent", [dead_letter("spent", offset, b"old") for offset in range(3)], partition=1)
+    proxy.kill_at(PRODUCE, 1, "spent")
+    send(client, "dlq.spent", [dead_letter("spent", 3, b"new")])
+    for flags in (["--dry-run", "-q"], []):
+        output = redrive("spent", "-c", "1", *flags)
+        assert " 1 back" in output and "more are left" in output, output
+    assert "sent 3 back" in redrive("spent") and arrived("spent") == [b"new", b"old", b"old", b"old"]
+
+
 def a_run_confirms_its_batch_before_it_waits() -> None:
     def is_confirmed() -> bool:
         offset, metadata = groups.committed("penstock-redrive:dlq.waiting:waiting").get(("dlq.waiting", 0), (0, ""))
@@ -341,7 +366,8 @@ proxy.target = broker.port
 run(a_dry_run_lists_and_changes_nothing, the_count_and_the_rate_limit_a_run, a_group_in_use_cannot_store_the_progress,
     a_reset_sends_again_and_too_many_groups_are_refused, an_original_that_is_newer_than_an_old_dead_letter_is_not_sent, large_records_go_back,
     a_batch_takes_one_commit_and_a_partition_one_more, a_record_that_is_too_large_does_not_make_later_ones_go_alone,
-    at_most_1000_jobs_are_in_doubt, a_run_confirms_its_batch_before_it_waits, a_run_that_is_stopped_confirms_its_last_batch,
+    at_most_1000_jobs_are_in_doubt, an_unconfirmed_batch_is_planned_and_stays_within_the_count,
+    a_count_that_is_used_up_leaves_an_unconfirmed_batch_alone, a_run_confirms_its_batch_before_it_waits, a_run_that_is_stopped_confirms_its_last_batch,
     a_kill_at_any_request_repeats_and_loses_nothing, a_run_that_was_taken_over_adds_nothing, a_failed_write_repeats_and_loses_nothing,
     a_refused_retry_does_not_repeat_a_batch_that_has_arrived, the_progress_of_a_deleted_dead_letter_topic_hides_no_new_letters,
     an_original_past_the_ttl_can_still_go_back, deleted_originals_do_not_take_a_request_each, the_command_compresses_as_it_is_told,
