@@ -644,6 +644,10 @@ static void serve(struct http_exchange *exchange)
     call->route = find_route(exchange, path, method_of(request), &methods);
     if (call->route == NULL && methods != 0)
         refuse_method(call, methods);
+    else if (call->route == NULL && exchange->is_for_registry && str_starts_with(path, "/contexts/"))
+        http_problem(call, 404, NULL, NULL,
+                     "Penstock does not support contexts. Keep this client on its old registry: without "
+                     "/contexts/NAME in its URL, it would get the default context's schemas.");
     else if (call->route == NULL)
         http_problem(call, 404, NULL, NULL,
                      exchange->is_for_registry ? "HTTP 404 Not Found" : "path not found");

@@ -217,6 +217,7 @@ def patterns_are_ecmascripts() -> None:
 
 def requests_are_served_or_refused_but_not_misread() -> None:
     assert api.get("/contexts/./subjects/owned/versions/LATEST")["id"] == 50 and api.error("GET", "/contexts/.billing/schemas/ids/1") == 404
+    assert "does not support contexts" in api.request("GET", "/contexts/.billing/subjects")[1]
     assert len(api.get("/v1/metadata/id")["scope"]["clusters"]["kafka-cluster"]) == 22
     untyped = Schemas(broker)
     del untyped.headers["Content-Type"]
