@@ -156,6 +156,19 @@ test("a user with a colon in the name gets its ACLs, and its link lists only tho
     daemon.command(['acls', 'delete', '*', 'describe', 'group', 'shared']);
   }));
 
+test('a principal of another type means the same as on the command line', () =>
+  asUser('root', 'security/acls', async (page) => {
+    const dialog = page.getByRole('dialog');
+    daemon.command(['acls', 'allow', 'Svc:x', 'read', 'topic', 'typed']);
+    await button(page, 'Create ACLs').click();
+    await dialog.getByLabel('User', { exact: true }).fill('Svc:x');
+    await dialog.getByLabel('Topic', { exact: true }).fill('typed-too');
+    await submit(page, 'Create ACL');
+    await page.getByRole('cell').getByText('typed-too').waitFor();
+    assert.deepEqual(await page.locator('tbody tr > :first-child', { hasText: 'Svc:x' }).allInnerTexts(), ['Svc:x', 'Svc:x']);
+    daemon.command(['acls', 'delete', 'Svc:x']);
+  }));
+
 test('an ACL whose name has a variable is marked, and the others are not', () =>
   asUser('root', 'topics', async (page) => {
     const principal = 'User:${USER}';

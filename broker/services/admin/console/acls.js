@@ -15,8 +15,8 @@ const OPERATIONS = {
 const ROLES = { consumer: 'Consume', producer: 'Produce', streams: 'Run Kafka Streams', custom: 'Other' };
 const PATTERNS = { LITERAL: 'is exactly', PREFIXED: 'starts with' };
 
-/** "alice" means User:alice, and "svc:billing" is a user's name too. */
-const principalOf = (text) => (/^user:/i.test(text) ? text : `User:${text}`);
+/** "alice" and "svc:billing" are users' names. "Group:ops" has a type, by the rule of acl_principal_has_type in protocol/acl.c. */
+const principalOf = (text) => (/^[A-Z][A-Za-z]*:./.test(text) ? text : `User:${text}`);
 
 function Resource({ of: { resource, name, pattern } }) {
   const kind = (RESOURCES[resource] ?? resource).toLowerCase();
