@@ -184,6 +184,8 @@ static void print_broker_text(const struct judged_broker *line, const struct pst
                cli_plural(replicas));
         if (internal > 0)
             printf(", and %" PRIu64 " internal one%s", internal, cli_plural(internal));
+        if (line->all.replicas == 0)
+            printf("; if it is gone for good, run penstock cluster remove %" PRId32, line->id);
     } else {
         cli_printf(stdout,
                    "broker %" PRId32 "  %s:%" PRId32 "%s%s  leads %" PRId64 " of its %" PRIu64 " replica%s",

@@ -3,6 +3,7 @@ import json
 import os
 import subprocess
 
+from tests.harness.metadata_log import append_metadata_record
 from tests.harness.penstock import BUILD, Broker, run
 
 
@@ -34,6 +35,17 @@ def json_has_one_object_per_line() -> None:
     assert node["address"] == "127.0.0.1:%d" % broker.port
 
 
+def a_broker_that_is_only_registered_has_a_remedy() -> None:
+    endpoint = {"name": "PLAINTEXT", "host": "127.0.0.1", "port": broker.port}
+    broker.stop()
+    append_metadata_record(broker, "RegisterBrokerRecord", {"brokerId": 3, "fenced": True, "endPoints": [endpoint]})
+    broker.start()
+    code, text = status()
+    assert code == 1 and "penstock cluster remove 3\n" in text, text
+    subprocess.run([os.path.join(BUILD, "penstock"), "cluster", "remove", "3", "--execute", "-b", "127.0.0.1:%d" % broker.port], timeout=60, check=True)
+    assert status()[0] == 0
+
+
 broker = Broker(settings=["node.id=7", "penstock.http.listener="]).start()
 broker.client().create_topic("orders", 3)
-run(all_is_well, json_has_one_object_per_line, internal_replicas_are_counted_separately)
+run(all_is_well, json_has_one_object_per_line, internal_replicas_are_counted_separately, a_broker_that_is_only_registered_has_a_remedy)

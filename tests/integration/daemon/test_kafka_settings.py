@@ -2,12 +2,11 @@
 """Every broker setting of the recorded Kafka and every variable of its images is obeyed, reported once, or refused.
 
 The tables in broker/docs/reference/generated/kafka-settings.md are built from the daemon's message for each name; --write updates them."""
-import glob, os, re, struct, subprocess, sys
+import glob, os, re, subprocess, sys
 
 from tests.harness.admin import BROKER
-from tests.harness.batches import batch, raw_batches
 from tests.harness.kafka_release import MISSING, daemon, listed_differences, messages_about_unobeyed, names_of, recorded
-from tests.harness.messages import encode
+from tests.harness.metadata_log import append_metadata_record
 from tests.harness.penstock import BUILD, TMP, Broker, run, wait_for
 
 PAGE = "broker/docs/reference/generated/kafka-settings.md"
@@ -108,13 +107,7 @@ def every_name_has_the_verdict_that_the_manual_gives():
 
 
 def store_as_kafka_does(broker, key, value):
-    """Appends a ConfigRecord to the metadata log of a stopped broker."""
-    with open(max(glob.glob(broker.dir + "/__cluster_metadata-0/*.log")), "r+b") as f:
-        *_, last = raw_batches(f.read())
-        config = encode("ConfigRecord", 0, {"resourceType": BROKER, "resourceName": "1", "name": key, "value": value})
-        added = batch([bytes([1, 4, 0]) + config], keys=[None], base_offset=last.end)
-        f.seek(last.position + len(last.data))
-        f.write(added[:12] + struct.pack(">i", last.epoch) + added[16:])
+    append_metadata_record(broker, "ConfigRecord", {"resourceType": BROKER, "resourceName": "1", "name": key, "value": value})
 
 
 def a_security_setting_in_the_metadata_is_not_dropped():
