@@ -44,6 +44,20 @@ def nodes_race_for_ids() -> None:
     check_all_ids()
 
 
+def batches_race_at_every_node() -> None:
+    def register_three(number: int) -> None:
+        texts = [avro_record("R", n=1000 + 3 * number + index) for index in range(3)]
+        while texts:  # a batch may end early
+            body = {"requests": [{"method": "POST", "path": "/subjects/s/versions", "body": {"schema": text}} for text in texts]}
+            for response in eventually(lambda body=body: apis[1 + number % 3].do("POST", "/batch", body), 120)["responses"]:
+                text = texts.pop(0)
+                assert given.setdefault(response["body"]["id"], text) == text, response
+
+    with ThreadPoolExecutor(6) as pool:
+        list(pool.map(register_three, range(12)))
+    check_all_ids()
+
+
 def a_change_is_visible_at_once_everywhere() -> None:
     routes.create("t", [[1], [2], [3]], {"confluent.value.schema.validation": "true"})
     for node_id in apis:
@@ -137,6 +151,6 @@ with cluster:
         added.settings.append("listeners=PLAINTEXT://127.0.0.1:%d,USERS://127.0.0.1:%d" % (added.fixed_port, added.inner_port))
     apis = {node_id: Schemas(node.start()) for node_id, node in cluster.brokers.items()}
     routes = Routes(cluster)
-    run(nodes_race_for_ids, a_change_is_visible_at_once_everywhere, every_node_applies_the_users_permissions, a_node_refuses_harm_before_it_forwards,
-        an_accepted_record_is_delivered_to_another_node, every_node_sees_another_owner, the_leader_is_killed_during_registrations,
-        commands_find_a_registry_on_any_node)
+    run(nodes_race_for_ids, batches_race_at_every_node, a_change_is_visible_at_once_everywhere, every_node_applies_the_users_permissions,
+        a_node_refuses_harm_before_it_forwards, an_accepted_record_is_delivered_to_another_node, every_node_sees_another_owner,
+        the_leader_is_killed_during_registrations, commands_find_a_registry_on_any_node)

@@ -113,6 +113,14 @@ def a_copy_that_misses_a_change_is_removed_and_reported():
     assert topics_after_a_start(broker) == ["first", "second"]
 
 
+def a_copy_whose_sync_has_failed_is_not_kept():
+    broker = Broker("unsynced", faults=True).start()
+    broker.fail("fdatasync", COPY, "EIO")
+    with Path(broker.dir, COPY).open("rb") as copy:
+        assert broker.client().create_topic("first")[0] == 0 and os.fstat(copy.fileno()).st_nlink == 0
+    broker.kill()
+
+
 def damage_without_a_copy_stops_the_start():
     broker, segment, size, _ = killed("byte")
     intact = segment.read_bytes()
@@ -214,4 +222,4 @@ run(a_start_repairs_the_log_from_the_second_copy, a_running_broker_writes_lost_f
     a_torn_append_is_cut_whatever_it_holds, a_shortened_segment_pauses_cleanup_and_opens_no_access,
     a_shortened_segment_stops_a_node_with_users, a_lost_segment_without_a_copy_stops_the_start,
     a_lost_segment_after_a_snapshot_stops_the_start, access_returns_without_a_restart, a_power_cut_may_leave_the_last_change_in_either_file,
-    a_lost_last_change_is_reported_if_the_log_has_had_it)
+    a_lost_last_change_is_reported_if_the_log_has_had_it, a_copy_whose_sync_has_failed_is_not_kept)
