@@ -10,13 +10,14 @@
 #include <stdlib.h>
 #include <wchar.h>
 
-#define COLUMNS_MAX    10
-#define COLUMN_GAP     2
-#define NARROWED_MIN   8
-#define WRAPPED_MIN    12
-#define PADDED_MAX     256 /* one huge cell must not widen every row */
-#define HELD_BYTES_MAX (1 << 20)
-#define OMISSION       ".."
+#define COLUMNS_MAX     10
+#define COLUMN_GAP      2
+#define NARROWED_MIN    8
+#define LAST_RESORT_MIN 4 /* for a column that may be cut, if the table would not fit otherwise */
+#define WRAPPED_MIN     12
+#define PADDED_MAX      256 /* one huge cell must not widen every row */
+#define HELD_BYTES_MAX  (1 << 20)
+#define OMISSION        ".."
 
 struct table_column {
     struct str heading, field;
@@ -188,18 +189,19 @@ static int display_width(const char *text)
     return width;
 }
 
-/* Returns the widest column that can become narrower, or NULL.  A column that may be cut comes first. */
-static struct table_column *find_column_to_narrow(void)
+/* Returns the widest column that can become narrower, or NULL.  A column that may be cut comes first, and
+ * keeps at least the width `cut_min`. */
+static struct table_column *find_column_to_narrow(int cut_min)
 {
     struct table_column *best = NULL;
 
     for (int i = 0; i < the_table.column_count; i++) {
         struct table_column *column = &the_table.columns[i];
         bool is_last = i == the_table.column_count - 1;
+        int width_min = column->may_cut ? cut_min : is_last ? WRAPPED_MIN : NARROWED_MIN;
 
         if (column->is_right || !(column->may_break || is_last || column->may_cut) ||
-            column->width <= max_i64((int64_t)column->heading.length,
-                                     is_last && !column->may_cut ? WRAPPED_MIN : NARROWED_MIN))
+            column->width <= max_i64((int64_t)column->heading.length, width_min))
             continue;
         if (best == NULL ||
             (column->may_cut != best->may_cut ? column->may_cut : column->width > best->width))
@@ -227,9 +229,16 @@ static bool fit_table_columns(int room)
 
     for (int i = 0; i < the_table.column_count; i++)
         excess += the_table.columns[i].width + COLUMN_GAP;
-    for (struct table_column *column; excess > 0 && (column = find_column_to_narrow()) != NULL; excess--)
+    for (; excess > 0; excess--) {
+        struct table_column *column = find_column_to_narrow(NARROWED_MIN);
+
+        if (column == NULL)
+            column = find_column_to_narrow(LAST_RESORT_MIN);
+        if (column == NULL)
+            return false;
         column->width--;
-    return excess <= 0;
+    }
+    return true;
 }
 
 /* ---- printing ---- */

@@ -50,7 +50,7 @@ static void add_group_row(const struct groups *groups, const struct group_state 
     } else {
         table_str(member->id);
         table_str(member->host);
-        json_put_text(json, "client", member->client_id);
+        table_str(member->client_id);
     }
     if (group->tasks != NULL && groups->cli.json)
         row_tasks_put(groups, group, row, json);
@@ -124,7 +124,7 @@ void groups_print_lag(const struct groups *groups, const struct group_state *gro
         is_share
             ? "TOPIC:topic,>PARTITION:partition,>START:start,>LOG-END:end,>LAG:lag,>TIME-LAG,>MEMBERS:members"
             : "TOPIC:topic,>PART:partition,>COMMITTED:committed,>LOG-END:end,>LAG:lag,>TIME-LAG,"
-              "~MEMBER:member,~HOST:host");
+              "~MEMBER:member,~HOST:host,~CLIENT:client");
     for (int32_t i = 0; i < group->lags.count; i++)
         add_group_row(groups, group, &group->lags.at[i], is_share ? &letters : NULL);
     table_end();
