@@ -280,6 +280,11 @@ def a_filter_in_a_foreign_syntax_is_refused() -> None:
     client = broker.client(120)
     for rule, error in (("tag:*", INVALID_CONFIG), ("tag:a,b", INVALID_CONFIG), ("tag:a || b", INVALID_CONFIG), ("tag:a,b|a,b", 0), ("tag:*|*", 0)):
         assert alter(client, GROUP, "syntax", {"penstock.share.filter": rule})[0] == error, rule
+    for rule in ("tag:a and region:eu", "tag:a|b OR region:eu", "tag:a && region:eu", "tag:a and header.size > 3"):
+        error, message = alter(client, GROUP, "syntax", {"penstock.share.filter": rule})
+        assert error == INVALID_CONFIG and "header.tag = 'a' and header.region = 'eu'" in message, rule
+    for rule in ("genre:rock and roll", "at:12:00 or later", "tag:a and b|urn:c", ":header.tag = 'a and region:eu'"):
+        assert alter(client, GROUP, "syntax", {"penstock.share.filter": rule})[0] == 0, rule
 
 
 def a_clock_that_jumps_moves_only_the_expiry() -> None:

@@ -83,6 +83,22 @@ static bool is_meant_as_condition(struct str text, struct str before_colon)
     return compares_key_or_header(before_colon) || check_condition(text, problem) == PST_OK;
 }
 
+/* Returns true for values such as "a and region:eu", in which a second test follows the first. */
+static bool joins_two_tests(struct str values)
+{
+    static const char *const joins[] = {" and ", " or ", " AND ", " OR ", "&&"};
+    bool is_joined = false;
+
+    for (; values.length > 0; values.at++, values.length--) {
+        if (is_joined && memchr(":=<>", values.at[0], 4) != NULL)
+            return true;
+        is_joined &= values.at[0] != '|';
+        for (size_t i = 0; i < sizeof joins / sizeof joins[0]; i++)
+            is_joined |= str_starts_with(values, joins[i]);
+    }
+    return false;
+}
+
 /* Other syntax would be taken as tags here, match nothing, and so drop every record. */
 const char *record_selector_advice(struct str text)
 {
@@ -93,6 +109,11 @@ const char *record_selector_advice(struct str text)
     if (is_meant_as_condition(text, header))
         return "would take this condition for tags, because it contains a colon. Put a colon in front of it, "
                "as in :key = 'user:7'.";
+    if (joins_two_tests(values))
+        return "would take all that follows the first colon for one header's value. To test two headers, "
+               "write "
+               "header.tag = 'a' and header.region = 'eu'. For a value that has these words, write "
+               ":header.tag = 'a and region:eu'.";
     if (memmem(values.at, values.length, " || ", 4) != NULL)
         return "separates values with one | and no spaces, as in tag:a|b.";
     if (str_equal_text(values, "*"))
