@@ -78,10 +78,11 @@ def groups_show_members_and_lag():
         assert table["billing"][:4] == ["classic", "Empty", "0", "120"] and table["workers"][:4] == ["share", "Empty", "0", "30"]
         assert table["live"][1:3] == ["Stable", "1"]
         heading, row = shown("groups describe live", columns=200).splitlines()[1:3]
-        assert row[heading.index("HOST"):].startswith("/127.0.0.1") and objects("groups describe live")[0]["client"] == "the-billing-service"
+        assert row[heading.index("HOST"):].startswith("/127.0.0.1") and row[heading.index("CLIENT"):] == "the-billing-service"
         assert max(map(width, (shown("groups describe live") + shown("groups members live")).splitlines())) <= 80
+        assert max(map(width, shown("groups describe live", columns=72).splitlines())) <= 72, "80 columns have room for a large lag"
         check_json("groups members live", "MEMBER", "member client host partitions")
-        check_json("groups describe live", "TOPIC", "topic partition committed end lag lag_s member host")
+        check_json("groups describe live", "TOPIC", "topic partition committed end lag lag_s member host client")
         member = penstock("groups members live -q").decode()
         assert member == json.loads(penstock("groups members live -J"))["member"] + "\n"
         assert member[:-1] in penstock("groups describe live").decode() and member[:-1] not in shown("groups describe live")
