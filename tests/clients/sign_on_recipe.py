@@ -68,7 +68,8 @@ class Browser:
 
 
 def recipe(language: str) -> str:
-    (text,) = (block.text for block in blocks("broker/docs/operate/secure-a-broker.md") if block.language == language)
+    own = (block for block in blocks("broker/docs/operate/secure-a-broker.md") if block.notes.get("tested by") == "tests/clients/sign_on_recipe.py")
+    (text,) = (block.text for block in own if block.language == language)
     return text.replace("https://login.example.com", ISSUER)
 
 
