@@ -132,7 +132,9 @@ def a_bucket_without_a_broker():
     source.lose_disk()
     source.start().create_tiered("orders")
     names = {"/mnt/backup": source.bucket, "/srv/": "restored-", "-2h": source.wait_for_round(), "5f0c2a9e41d7b863-12": discarded,
-             "undelete": "undelete -b 127.0.0.1:%d" % source.port}
+             "undelete": "undelete -b 127.0.0.1:%d" % source.port, "/etc/penstock/penstock.properties": "backed-up.properties",
+             broker.dir: "restored-by-settings"}
+    output("echo penstock.tier.url=file://%s > backed-up.properties" % source.bucket)
     assert source.client().delete_topic("orders") == 0
     lines = [line for command in ("undelete", "restore", "bucket") for line in examples(output("penstock %s --help" % command))]
     for line in sorted(lines, key=lambda line: "forget" not in line):

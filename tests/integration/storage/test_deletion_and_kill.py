@@ -80,7 +80,7 @@ def a_deletion_is_acknowledged_after_the_sync_of_its_rename():
     """Otherwise a power cut brings the folder back, as a stray. The broker dies at that sync."""
     broker = Broker("synced", ["replica.high.watermark.checkpoint.interval.ms=3600000"], faults=True).start()
     create(broker.client(), "orders")
-    broker.fail("fsync", broker.dir, "KILL", after=2)  # the note of the deletion comes first
+    broker.fail("fsync", broker.dir, "KILL", after=1)  # the note of the deletion comes first
     with contextlib.suppress(Closed, ConnectionError):
         raise AssertionError("the broker has answered with %d" % broker.client().delete_topic("orders"))
     broker.kill()
