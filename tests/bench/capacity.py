@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""Measures how many records one CPU handles, without syncs and with the set-up of broker/docs/operate/production.md.
+"""Measures how many records one CPU handles, with the defaults and with the set-up of broker/docs/operate/production.md.
 
   tests/bench/capacity.py --record              the table goes into tests/bench/README.md
   tests/bench/capacity.py --only production     the rows whose name matches"""
@@ -28,7 +28,7 @@ from tests.harness.messages import ask, encode_request
 from tests.harness.scram_client import scram
 from tests.harness.waiting import wait_for
 
-NO_SYNCS, PRODUCTION, TWO_CPUS = "no syncs", "production", "no syncs, two CPUs"
+DEFAULTS, PRODUCTION, TWO_CPUS = "defaults", "production", "defaults, two CPUs"
 TOPIC, PARTITIONS, CONNECTIONS = PREFIX + "capacity", 8, 32
 BATCHES_PER_FETCH, DIFFERENT_FETCHES = 16, 64
 MECHANISM = "SCRAM-SHA-512"
@@ -50,7 +50,7 @@ class Shape(NamedTuple):
 PLAIN = [Shape("100 B, single", 100, 1), Shape("1 KB, single", 1024, 1), Shape("100 B, batched", 100, 145), Shape("1 KB, batched", 1024, 15)]
 GZIP = Shape("380 B, batched, gzip", 380, 40, "gzip")
 LOADS = {"%s, %s" % (setup, shape.name): (setup, shape)
-         for setup, shapes in ((NO_SYNCS, [*PLAIN, GZIP]), (TWO_CPUS, [GZIP]), (PRODUCTION, PLAIN)) for shape in shapes}
+         for setup, shapes in ((DEFAULTS, [*PLAIN, GZIP]), (TWO_CPUS, [GZIP]), (PRODUCTION, PLAIN)) for shape in shapes}
 
 
 @contextlib.contextmanager
@@ -63,7 +63,7 @@ def started(build: str, conditions: Conditions, setup: str) -> Iterator[Penstock
             cleanup.callback(broker.bucket.objects.clear)
             cleanup.callback(broker.bucket.stop)
         else:
-            broker = Penstock(name, program, conditions, ["num.network.threads=2"] if setup == TWO_CPUS else [])
+            broker = Penstock(name, program, conditions, ["num.network.threads=2"] if setup == TWO_CPUS else [], is_durable=True)
         cleanup.callback(broker.erase)
         cleanup.callback(broker.kill)
         broker.start()

@@ -54,7 +54,7 @@ def readme():
     lines += ["- [With TLS and syncs](tests/bench/README.md#the-production-set-up), "
               "the broker needs **%.0f to %.0f %% of Kafka's CPU time**, depending on the load." % (min(percents), max(percents)), "",
               "In a separate benchmark, [one CPU stores](broker/docs/start/choosing.md#size-a-machine) up to **%s batched 1 KB records a second**, "
-              "or %s with TLS, syncs and a backup." % (rates["produce: no syncs, 1 KB, batched"], rates["produce: production, 1 KB, batched"])]
+              "or %s with TLS and a backup. Both figures include the syncs." % (rates["produce: defaults, 1 KB, batched"], rates["produce: production, 1 KB, batched"])]
     return with_figures(README, lines)
 
 
@@ -68,10 +68,10 @@ def sizing():
     """Returns the sizing page with the current figures."""
     records, megabytes = (recorded_column("capacity", unit + " per CPU second") for unit in ("records", "MB"))
     lines = ["One fully loaded CPU [handles this many records of 1 KB in a second](../../../tests/bench/README.md#what-one-cpu-handles):", "",
-             "| Load | Without TLS and syncs | Production set-up |", "|---|---|---|"]
+             "| Load | Default settings | Production set-up |", "|---|---|---|"]
     for action in "produce", "consume":
         for form, words in ("single", "one record in each request"), ("batched", "in batches of 16 KB"):
-            titles = [f"{action}: {setup}, 1 KB, {form}" for setup in ("no syncs", "production")]
+            titles = [f"{action}: {setup}, 1 KB, {form}" for setup in ("defaults", "production")]
             lines.append(f"| {action.title()}, {words} | " + " | ".join(f"{records[title]} ({megabytes[title]} MB)" for title in titles) + " |")
     lines += ["", "Real clients cost more. With the production set-up, [an application](../../../tests/bench/README.md#the-production-set-up) "
               "that writes and reads each record twice costs the broker",
