@@ -44,14 +44,14 @@ def readme():
     """Returns the project's README with the current figures."""
     (_, kafka), rows = headline_figures()
     lines = ["We [measured](tests/bench/README.md#headline-figures) a single node beside %s, each pinned to one CPU." % kafka,
-             "Penstock was built with profile-guided optimization (PGO), which the packages use and the commands above do not. "
-             "Unless a figure names syncs, neither broker waited for the disk.", ""]
+             "Both had their default durability, so **Penstock synced every record before it acknowledged it, and Kafka did not**.",
+             "Penstock was built with profile-guided optimization (PGO), which the packages use and the commands above do not.", ""]
     for start, sentence in SENTENCES.items():
         (cells,) = (cells for title, *cells in rows if title.startswith(start))
         lines.append("- " + sentence % tuple(cells))
     percents = [100 * float(cell.split()[0]) for cell in recorded_column("production", "Penstock / kafka").values()]
     rates = recorded_column("capacity", "records per CPU second")
-    lines += ["- [With TLS and syncs](tests/bench/README.md#the-production-set-up), "
+    lines += ["- [With TLS, and a Kafka that syncs too](tests/bench/README.md#the-production-set-up), "
               "the broker needs **%.0f to %.0f %% of Kafka's CPU time**, depending on the load." % (min(percents), max(percents)), "",
               "In a separate benchmark, [one CPU stores](broker/docs/start/choosing.md#size-a-machine) up to **%s batched 1 KB records a second**, "
               "or %s with TLS and a backup. Both figures include the syncs." % (rates["produce: defaults, 1 KB, batched"], rates["produce: production, 1 KB, batched"])]

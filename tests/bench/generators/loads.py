@@ -1,5 +1,6 @@
 """The client loads that `run` applies to a broker."""
 import contextlib, json, os, re, subprocess, time
+from pathlib import Path
 
 from tests.bench.shared.brokers import RDKAFKA_SETTINGS, build
 from tests.bench.shared.method import Failed
@@ -78,6 +79,12 @@ class Clients:
         out = self.run([self.penstock, "perf", test, "-J", "-q", "-b", broker.address(), "-t", topic, "-c", str(count), "-s", str(size),
                         "-a", "1", "-p", "0", *options])
         return json.loads(out.strip().splitlines()[-1])
+
+    def payload_file(self, size: int) -> str:
+        """Without a file, ProducerPerformance spends its time on random bytes, and a slower client costs the broker more for each record."""
+        path = Path(self.conditions.folder, "payloads")
+        path.write_text("".join(os.urandom(size).hex()[:size] + "\n" for _ in range(100)), encoding="ascii")
+        return str(path)
 
     def java(self, broker, topic, count, *options):
         """Runs Kafka's own ProducerPerformance. The options say what it sends."""

@@ -9,7 +9,7 @@ from tests.bench.shared.method import Meter
 Workload = collections.namedtuple("Workload", "name kind size count what partitions settings consumed", defaults=(1, (), None))
 JAVA, END_TO_END, SLOW, CREATE = "Java's producer", "end to end 1,000/s", "100 slow partitions", "creating 1,000 partitions"
 WORKLOADS = [
-    Workload(JAVA, "java", 1024, 400000, "its defaults, 1 KB records, 3 partitions", 3),
+    Workload(JAVA, "java", 1000, 600000, "its defaults, 1 KB records, 3 partitions", 3),
     Workload("produce 100 B", "bulk", 100, 1500000, "librdkafka's batching, acks=1", consumed="consume 100 B"),
     Workload("produce 1 KB", "bulk", 1024, 500000, "librdkafka's batching, acks=1", consumed="consume 1 KB"),
     Workload("16 KB batches", "bulk", 1024, 300000, "1 KB records, librdkafka with batch.size=16384", 1, ["batch.size=16384"]),
@@ -55,7 +55,7 @@ class Driver:
             report = self.clients.perf(broker, kind, topic, count, w.size, "-r", "1000", "-X", "linger.ms=0")
             return report["seconds"], {key: report["latency_ms"][key] for key in ("p50", "p99", "p99.9")}
         if kind == "java":
-            return self.clients.java(broker, topic, count, "--record-size", str(w.size)), {}
+            return self.clients.java(broker, topic, count, "--payload-file", self.clients.payload_file(w.size)), {}
         if kind in ("trickle", "sporadic"):
             seconds = loads.trickle(broker, topic, count, w.size, w.partitions)
             time.sleep(WINDOW_CLOSED_SECONDS if kind == "sporadic" and not self.quick else 0)
