@@ -7,7 +7,7 @@ here=$(dirname "$0")
 tools=${1:?usage: build.sh FOLDER [SOURCE_URL]}/tools
 
 if ! cmp -s "$here/requirements.txt" "$tools/installed"; then
-    python3 -m venv "$tools" || { echo "The site needs python3-venv: run conf/deps.sh --develop" >&2; exit 1; }
+    python3 -m venv --clear "$tools" || { echo "The site needs python3-venv: run conf/deps.sh --develop" >&2; exit 1; }
     "$tools/bin/pip" -q --disable-pip-version-check install --no-compile -r "$here/requirements.txt"
     cp "$here/requirements.txt" "$tools/installed"
 fi

@@ -53,7 +53,8 @@ def readme():
     rates = recorded_column("capacity", "records per CPU second")
     lines += ["- [With TLS, and a Kafka that syncs too](tests/bench/README.md#the-production-set-up), "
               "the broker needs **%.0f to %.0f %% of Kafka's CPU time**, depending on the load." % (min(percents), max(percents)), "",
-              "In a separate benchmark, [one CPU second stores](broker/docs/start/choosing.md#size-a-machine) **%s batched 1 KB records**, or %s with TLS and a backup. "
+              "In a separate benchmark, [one CPU second stores](broker/docs/start/choosing.md#size-a-machine) "
+              "**%s batched 1 KB records**, or %s with TLS and a backup. "
               "Waiting for the disk can lower the rate." % (rates["produce: defaults, 1 KB, batched"], rates["produce: production, 1 KB, batched"])]
     return with_figures(README, lines)
 

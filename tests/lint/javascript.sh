@@ -2,6 +2,7 @@
 # Lints JavaScript with ESLint, and checks its types outside tests/ with tsc: javascript.sh BUILD
 #
 # Both leave out the files in exempt.txt. The first run installs them into BUILD/lint-js.
+# openapi-typescript needs the library of TypeScript 5, so TypeScript 7 is installed beside it as typescript-7.
 # In JSDoc, Api['NAME'] is the type of the schema NAME in openapi.json.
 set -eu
 cd "$(dirname "$0")/../.."
@@ -26,11 +27,15 @@ echo "$files" | grep -xFf tests/lint/exempt.txt | (cd "$copy" && xargs sed -i '1
 openapi-typescript broker/services/admin/rest/openapi.json >"$copy/openapi.d.ts"
 cd "$copy"
 echo "type Api = import('./openapi').components['schemas'];" >api.d.ts
+# htm reads `arguments`, from which tsc infers no parameters.
+console=broker/services/admin/console
+mv $console/preact.js $console/preact_bundle.js
+echo "export * from './preact_bundle.js'; export function html(strings: TemplateStringsArray, ...values: unknown[]): any;" >$console/preact.d.ts
 
 failed=0
 report=$(echo "$checked" | xargs eslint --config tests/lint/eslint.config.js --max-warnings 0) || failed=1
 [ -z "$report" ] || printf '%s\n' "$report" | sed "s|^$copy/||"
 # The tests and the manual's worker run in Node.js, whose types are not installed.
 echo "$checked" | grep -v -e ^tests/ -e ^broker/docs/ |
-    xargs -r tsc --checkJs --strict --noEmit --skipDefaultLibCheck --target es2023 --module preserve api.d.ts || failed=1
+    xargs -r "$tools/node_modules/typescript-7/bin/tsc" --checkJs --strict --noEmit --skipDefaultLibCheck --target es2023 --module preserve api.d.ts || failed=1
 exit $failed

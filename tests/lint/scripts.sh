@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../.." || exit 1
 tools=${1:?usage: scripts.sh BUILD}/lint
 command -v shellcheck >/dev/null || { echo "shellcheck is not installed: run conf/deps.sh --develop"; exit 1; }
 if ! cmp -s tests/lint/requirements.txt "$tools/installed"; then
-    python3 -m venv "$tools" && "$tools/bin/pip" -q --disable-pip-version-check install -r tests/lint/requirements.txt || exit 1
+    python3 -m venv --clear "$tools" && "$tools/bin/pip" -q --disable-pip-version-check install -r tests/lint/requirements.txt || exit 1
     cp tests/lint/requirements.txt "$tools/installed"
 fi
 
