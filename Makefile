@@ -53,6 +53,8 @@ V      ?=
 Q      := $(if $(V),,@)
 say     = $(if $(V),@:,@printf '  %-6s %s\n' $(1) $@)
 
+# This is C23. The distributions' compilers, which build the packages, know it only by its draft's name.
+STANDARD := -std=c2x
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla \
             -Wno-missing-field-initializers $(if $(WERROR),-Werror)
 # Some distributions' compilers define _FORTIFY_SOURCE themselves.
@@ -71,7 +73,7 @@ endif
 
 # The linker takes a unit whole, and then drops the sections that nothing uses. Within a unit, __FILE__ would begin with "./".
 UNIT_CFLAGS := -ffunction-sections -fdata-sections -fmacro-prefix-map=./=
-ALL_CFLAGS  := -std=c11 -D_GNU_SOURCE -I. -I$(GEN) -fPIC -fvisibility=hidden -pthread $(WARNINGS) $(MODE) $(UNIT_CFLAGS) \
+ALL_CFLAGS  := $(STANDARD) -D_GNU_SOURCE -I. -I$(GEN) -fPIC -fvisibility=hidden -pthread $(WARNINGS) $(MODE) $(UNIT_CFLAGS) \
                -DPENSTOCK_VERSION='"$(VERSION)"' $(if $(filter yes,$(ASSERTIONS)),-DASSERTIONS_ENABLED=1) $(CFLAGS)
 ALL_LDFLAGS := -pthread -Wl,--gc-sections $(filter -fsanitize%,$(MODE)) $(if $(filter release,$(CONFIG)),-Wl$(comma)-z$(comma)relro$(comma)-z$(comma)now) $(LDFLAGS)
 BASE_LIBS   := -lssl -lcrypto -lz -ldeflate -llz4 -lzstd -lsnappy -lpcre2-8
@@ -137,7 +139,7 @@ MSGC := $(BUILD)/msgc
 $(MSGC): protocol/msgc.c
 	@mkdir -p $(@D)
 	$(call say,LINK)
-	$(Q)$(CC_FOR_BUILD) -std=c11 -D_GNU_SOURCE -O1 -g $(WARNINGS) -o $@ $<
+	$(Q)$(CC_FOR_BUILD) $(STANDARD) -D_GNU_SOURCE -O1 -g $(WARNINGS) -o $@ $<
 
 $(GEN)/msg/%.h $(GEN)/msg/%.c: protocol/schema/%.msg $(MSGC)
 	@mkdir -p $(@D)
