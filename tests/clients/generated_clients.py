@@ -4,7 +4,7 @@ from pathlib import Path
 from typing import Any
 
 from tests import ROOT
-from tests.clients.install import CACHE, HERE, copied, installed, need
+from tests.clients.install import CACHE, HERE, copied, installed, need_node
 from tests.harness.openapi import Description
 
 OPENAPI = os.path.join(ROOT, "broker/services/admin/rest/openapi.json")
@@ -21,9 +21,10 @@ def run_against_a_broker(suite: Any, *program: str) -> None:
 def generated_typescript(suite: Any) -> None:
     def generate() -> None:
         suite.run(["node_modules/.bin/openapi-typescript", OPENAPI, "-o", "api.d.mts"])
-        suite.run(["node_modules/.bin/tsc", "--strict", "--skipLibCheck", "--target", "es2022", "--module", "nodenext", "jobs.mts"])
+        # openapi-typescript needs the library of TypeScript 5, so TypeScript 7 is installed beside it.
+        suite.run(["node_modules/typescript-7/bin/tsc", "--strict", "--skipLibCheck", "--target", "es2022", "--module", "nodenext", "jobs.mts"])
 
-    need("node", "npm")
+    need_node()
     folder = os.path.join(CACHE, "generated")
     os.makedirs(folder, exist_ok=True)
     copied("generated", "package.json", "package-lock.json")

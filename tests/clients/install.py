@@ -6,6 +6,7 @@ import fcntl, hashlib, os, re, shutil, signal, subprocess, sys, threading
 HERE = os.path.dirname(os.path.abspath(__file__))
 CACHE = os.path.join(os.path.dirname(os.path.dirname(HERE)), "build", "clients")
 INSTALL_SECONDS = 1800  # building librdkafka beside other steps takes over five minutes
+NODE_VERSION = 26  # as `engines` in each package.json, which npm does not enforce
 JARS = os.path.join(os.path.dirname(os.path.dirname(HERE)), "conf", "controller", "jars.txt")
 
 
@@ -212,8 +213,15 @@ def install_ruby_kafka():
                                        "ruby-kafka:1.5.0"], None)])
 
 
-def install_node():
+def need_node():
     need("node", "npm")
+    found = subprocess.run(["node", "-p", "process.versions.node"], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+    if int(found.partition(".")[0]) < NODE_VERSION:
+        raise Skip("the client needs Node.js %d, not %s" % (NODE_VERSION, found))
+
+
+def install_node():
+    need_node()
     folder = os.path.join(CACHE, "node")
     os.makedirs(folder, exist_ok=True)
     copied("node", "package.json", "package-lock.json")
@@ -221,13 +229,6 @@ def install_node():
         (["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--fetch-retries", "1"], folder)])
     copied("node", "trip.js", "kafkajs.js", "kafkajs_member.js", "platformatic.js",
            "platformatic_member.js", "cases.js", "secured_kafkajs.js", "secured_platformatic.js")  # node resolves modules relative to the script
-
-
-def install_platformatic():
-    INSTALL["node"]()
-    version = subprocess.run(["node", "-p", "process.versions.node"], stdout=subprocess.PIPE, text=True, check=True).stdout
-    if [int(part) for part in version.split(".")[:2]] < [20, 19]:
-        raise Skip("@platformatic/kafka needs Node 20.19, not " + version.strip())
 
 
 def install_librdkafka_tests():
@@ -256,7 +257,7 @@ def install_streams_tests():
     installed("streams", ["streams/pom.xml"] + programs, [
         (["rm", "-rf", libs], None),
         (["mvn", "-B", "-q", "-f", os.path.join(HERE, "streams", "pom.xml"),
-          "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies", "-DoutputDirectory=" + libs], None)],
+          "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies", "-DoutputDirectory=" + libs], None)],
         (["javac", "-cp", libs + "/*", "-d", folder] + [os.path.join(HERE, name) for name in programs], None))
 
 
@@ -267,7 +268,7 @@ def install_libraries(name):
     installed(name, [name + "/pom.xml"], [
         (["rm", "-rf", libs], None),
         (["mvn", "-B", "-q", "-f", os.path.join(HERE, name, "pom.xml"),
-          "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies", "-DoutputDirectory=" + libs], None)])
+          "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies", "-DoutputDirectory=" + libs], None)])
 
 
 def install_tiered_plugin():
@@ -277,7 +278,7 @@ def install_tiered_plugin():
     libs = os.path.join(folder, "libs")
     installed("tiered-plugin", [JARS, "install.py"], [
         (["rm", "-rf", libs], None),
-        (["mvn", "-B", "-q", "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy",
+        (["mvn", "-B", "-q", "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy",
           "-Dartifact=org.apache.kafka:kafka-storage:%s:jar:test-fixtures" % KAFKA_VERSION, "-DoutputDirectory=" + libs], folder)])
 
 
@@ -286,7 +287,7 @@ INSTALL = {name: Once(step) for name, step in (
     ("encrypted-java", install_encrypted_java), ("encrypted-go", install_encrypted_go),
     ("old-sarama", install_old_sarama), ("ruby-kafka", install_ruby_kafka), ("streams-tests", install_streams_tests),
     ("tiered-plugin", install_tiered_plugin), ("spring", lambda: install_libraries("spring")), ("connect", lambda: install_libraries("connect")),
-    ("node", install_node), ("platformatic", install_platformatic), ("librdkafka-tests", install_librdkafka_tests))}
+    ("node", install_node), ("librdkafka-tests", install_librdkafka_tests))}
 
 
 QUICK_JVM = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m")  # for short-lived programs

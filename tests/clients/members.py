@@ -309,6 +309,6 @@ SUITES = {
     "groups-sarama": group_of("go", lambda *a: go("sarama", "member", *a), static=("classic",)),
     "groups-kafka-go": group_of("go", lambda *a: go("kafka-go", "member", *a)),
     "groups-kafkajs": group_of("node", lambda *a: node("kafkajs_member.js", *a)),
-    "groups-platformatic": group_of("platformatic", lambda *a: node("platformatic_member.js", *a), BOTH),
+    "groups-platformatic": group_of("node", lambda *a: node("platformatic_member.js", *a), BOTH),
     "groups-mixture": mixture,
 }

@@ -21,7 +21,7 @@ CLIENTS = {  # name: (installer, program, supported SASL mechanisms)
     "sarama": ("go", lambda *arguments: go("secured", "sarama", *arguments), MECHANISMS),
     "kafka-go": ("go", lambda *arguments: go("secured", "kafka-go", *arguments), MECHANISMS[:3]),
     "kafkajs": ("node", lambda *arguments: node("secured_kafkajs.js", *arguments), MECHANISMS),
-    "platformatic": ("platformatic", lambda *arguments: node("secured_platformatic.js", *arguments), MECHANISMS),
+    "platformatic": ("node", lambda *arguments: node("secured_platformatic.js", *arguments), MECHANISMS),
 }
 
 # These clients ignore the error response to a rejected token. They fail on their next request, and the broker closes the connection.

@@ -240,7 +240,6 @@ def round_trip(program, install, has_all_nulls=True, has_idempotence=True, runs=
 
 
 KAFKAJS_RUNS = [run for run in RUNS if run != "lz4"]  # see README.md
-PLATFORMATIC_RUNS = [run for run in RUNS if run != "zstd"]
 
 
 def kafkajs(suite):
@@ -544,8 +543,7 @@ SUITES = {
     "sarama": round_trip(lambda *arguments: go("sarama", *arguments), "go"),
     "kafka-go": round_trip(lambda *arguments: go("kafka-go", *arguments), "go", has_idempotence=False),
     "kafkajs": kafkajs,
-    "platformatic": round_trip(lambda *arguments: node("platformatic.js", *arguments), "platformatic",
-                               runs=PLATFORMATIC_RUNS),
+    "platformatic": round_trip(lambda *arguments: node("platformatic.js", *arguments), "node"),
     "groups-mixed": mixed,
     "resets": resets,
     "gaps": gaps.gaps,

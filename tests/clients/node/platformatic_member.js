@@ -20,7 +20,8 @@ async function main([bootstrap, topic, groupId, out, groupProtocol]) {
   })
   consumer.on('error', fail)
   let isStable = true
-  consumer.on('consumer:group:rebalance', () => { isStable = false })
+  // With KIP-848 a member keeps its other partitions, and no `join` follows.
+  consumer.on('consumer:group:rebalance', () => { isStable = groupProtocol === 'consumer' })
   consumer.on('consumer:group:join', () => { isStable = true })
   const stream = await consumer.consume({ topics: [topic], mode: 'committed', fallbackMode: 'earliest', autocommit: false })
   process.on('SIGTERM', () => {
