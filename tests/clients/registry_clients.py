@@ -5,7 +5,7 @@ from typing import Any
 
 from tests import ROOT
 from tests.clients.decoders import python_with_judges
-from tests.clients.install import CACHE, HERE, copied, installed, need, need_go
+from tests.clients.install import CACHE, HERE, copied, installed, need_go, need_node
 from tests.harness import penstock
 from tests.harness.reader import Reader
 from tests.harness.admin import create
@@ -18,7 +18,7 @@ CONFLUENT_TESTS = {"client": 8, "avro": 11, "json": 4}
 
 
 def node_program(script: str) -> list[str]:
-    need("node", "npm")
+    need_node()
     os.makedirs(NODE_FOLDER, exist_ok=True)
     copied("registry", "package.json", "package-lock.json", script)
     installed("registry", ["registry/package-lock.json"], [(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"], NODE_FOLDER)])

@@ -1,7 +1,7 @@
 // Runs one file of the tests that @confluentinc/schemaregistry includes: confluent_tests.js client|avro|json
 //
 // They use localhost:8081 and localhost:9092. Node's test runner replaces Jest. kafkajs replaces Confluent's Kafka client, whose
-// native library is not on npm.
+// native library is not on npm. expect stays at version 29, because the tests call toThrowError, which version 30 has removed.
 const { randomUUID } = require('node:crypto');
 const Module = require('node:module');
 const { afterEach, beforeEach, describe, it } = require('node:test');
