@@ -7,7 +7,10 @@
 set -eu
 cd "$(dirname "$0")/../.."
 tools=$(realpath -m "${1:?usage: javascript.sh BUILD}/lint-js")
-command -v npm >/dev/null || { echo "npm is not installed: run conf/deps.sh --develop"; exit 1; }
+if ! command -v npm >/dev/null || ! node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)'; then
+    echo "ESLint and tsc need npm and Node.js 26 or newer: install them, and put them first in the PATH"
+    exit 1
+fi
 if ! cmp -s tests/lint/package-lock.json "$tools/installed"; then
     mkdir -p "$tools"
     cp tests/lint/package.json tests/lint/package-lock.json "$tools/"
