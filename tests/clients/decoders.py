@@ -24,7 +24,7 @@ def avro_judge() -> list[str]:
     installed("avro", ["avro/pom.xml", "avro/AvroJudge.java"], [
         (["rm", "-rf", libs], None),
         (["mvn", "-B", "-q", "-f", os.path.join(HERE, "avro", "pom.xml"),
-          "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies", "-DoutputDirectory=" + libs], None)],
+          "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies", "-DoutputDirectory=" + libs], None)],
         (["javac", "-cp", libs + "/*", "-d", folder, os.path.join(HERE, "avro", "AvroJudge.java")], None))
     return ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", "%s:%s/*" % (folder, libs), "AvroJudge"]
 

@@ -61,7 +61,7 @@ def install_mirror_maker() -> None:
     need("mvn")
     installed("mirror", ["mirror/pom.xml"], [
         (["rm", "-rf", MIRROR_LIBS], None),
-        (["mvn", "-B", "-q", "-f", os.path.join(HERE, "mirror", "pom.xml"), "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies",
+        (["mvn", "-B", "-q", "-f", os.path.join(HERE, "mirror", "pom.xml"), "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies",
           "-DoutputDirectory=" + MIRROR_LIBS], None)])
 
 
