@@ -32,14 +32,14 @@ def check_broker_of(command):
 
 
 def python_starts_it_with_and_without_kraft():
-    folder = installed("python", ["start.py"], "$PYTHON -m venv venv; venv/bin/pip install -q --no-compile --target . testcontainers==4.15.0 packaging")
+    folder = installed("python", ["start.py"], "$PYTHON -m venv venv; venv/bin/pip install -q --no-compile --target . testcontainers==4.16.0 packaging")
     check_broker_of("python3 %s/start.py penstock:testcontainers" % folder)
     check_broker_of("python3 %s/start.py penstock-shell:8.0.0 kraft" % folder)
 
 
 def java_starts_it_as_apaches_and_as_confluents_image():
     folder = installed("java", ["pom.xml", "Start.java"], """
-        mvn -B -q org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies -DoutputDirectory=.
+        mvn -B -q org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies -DoutputDirectory=.
         javac --release 17 -cp './*' Start.java""")
     for original in ("apache/kafka", "confluentinc/cp-kafka"):
         check_broker_of("java -XX:TieredStopAtLevel=1 -cp '{0}:{0}/*' Start penstock:shell {1}".format(folder, original))
@@ -52,8 +52,8 @@ def go_starts_it():
 
 def node_starts_it_with_and_without_kraft():
     folder = installed("node", ["start.js"], """
-        micromamba create -q -y -p "$PWD/node" -c conda-forge 'nodejs>=20'
-        PATH=$PWD/node/bin:$PATH npm install --prefix . --ignore-scripts --no-audit --no-fund @testcontainers/kafka@11.14.0""")
+        micromamba create -q -y -p "$PWD/node" -c conda-forge 'nodejs>=26'
+        PATH=$PWD/node/bin:$PATH npm install --prefix . --ignore-scripts --no-audit --no-fund @testcontainers/kafka@12.2.0""")
     versioned = host.run("docker images --format '{{.Tag}}' penstock | grep -x '[0-9.]*-shell'").strip()
     for image in ("penstock:" + versioned, "penstock-shell:8.0.0"):
         check_broker_of("{0}/node/bin/node {0}/start.js {1}".format(folder, image))
