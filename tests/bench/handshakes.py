@@ -5,7 +5,7 @@
 
 The broker has one CPU and the clients another.  Each client sends a ClientHello and waits for the response, which contains the
 broker's expensive work.  Completing the handshake would only measure the clients' CPU."""
-import argparse, concurrent.futures, os, select, socket, subprocess, time
+import argparse, concurrent.futures, multiprocessing, os, select, socket, subprocess, time
 
 from tests import ROOT
 from tests.bench.shared.brokers import Conditions, Penstock
@@ -88,7 +88,7 @@ def main():
         try:
             client, end = Client(broker.port), time.monotonic() + 3
             show("quiet", waits(client, lambda: time.monotonic() > end))
-            with concurrent.futures.ProcessPoolExecutor(1) as pool:
+            with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as pool:
                 taken = pool.submit(storm, broker.tls_port, options.count)
                 during = waits(client, taken.done)
             show("%d handshakes in %.2f s" % (options.count, taken.result()), during)

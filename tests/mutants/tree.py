@@ -11,6 +11,8 @@ import time
 from pathlib import Path
 from typing import NamedTuple
 
+from tests.harness.processes import pidfd_open
+
 ROOT = Path(__file__).resolve().parents[2]
 COPIED = ("Makefile", "broker", "client", "common", "conf", "protocol", "tests")
 BUILD = "build/release"
@@ -51,7 +53,7 @@ def command_of(test):
 
 def finish(process, seconds):
     """Waits for the process, and then ends its process group. Returns its CPU seconds, and whether the time ran out."""
-    with open(os.pidfd_open(process.pid)) as ended:
+    with open(pidfd_open(process.pid)) as ended:
         timed_out = not select.select([ended], [], [], seconds)[0]
     with contextlib.suppress(ProcessLookupError):
         os.killpg(process.pid, signal.SIGKILL)

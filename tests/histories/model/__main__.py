@@ -5,6 +5,7 @@ import argparse
 import concurrent.futures
 import functools
 import json
+import multiprocessing
 import os
 import sys
 import time
@@ -87,7 +88,7 @@ def replay(options: argparse.Namespace) -> int:
 def run_seeds(options: argparse.Namespace) -> int:
     seeds = [first + index for first in options.seed for index in range(options.histories)]
     total, passed, failed = Counter(), 0, 0
-    with concurrent.futures.ProcessPoolExecutor(options.jobs) as pool:
+    with concurrent.futures.ProcessPoolExecutor(options.jobs, multiprocessing.get_context("fork")) as pool:
         for report, counts in pool.map(functools.partial(run_seed, options), seeds):
             total, passed, failed = total + counts, passed + (report is None), failed + (report is not None)
             if report is not None:

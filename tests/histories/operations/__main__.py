@@ -3,6 +3,7 @@ import argparse
 import concurrent.futures
 import functools
 import itertools
+import multiprocessing
 import os
 import shutil
 import sys
@@ -122,7 +123,7 @@ def main() -> int:
     options = Options(os.path.abspath(arguments.build), functools.partial(build_commit, PREVIOUS_RELEASE, PROGRAMS),
                       [] if arguments.strict else known.load("operations"), arguments.patience)
     cases, running, results = chosen_cases(arguments), {}, []
-    with concurrent.futures.ProcessPoolExecutor(arguments.jobs) as pool:
+    with concurrent.futures.ProcessPoolExecutor(arguments.jobs, multiprocessing.get_context("fork")) as pool:
         while True:
             running |= {pool.submit(run_case, *one, options, arguments.keep): one for one in itertools.islice(cases, arguments.jobs - len(running))}
             if not running:

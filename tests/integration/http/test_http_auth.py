@@ -14,7 +14,9 @@ WITH_SASL = "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"
 
 def certify(name, issuer=None, subject=None):
     """Writes NAME.crt, and NAME.pem with the key as well."""
-    signed = ["-CA", issuer + ".crt", "-CAkey", issuer + ".key", "-addext", "subjectAltName=IP:127.0.0.1"] if issuer else []
+    signed = ["-addext", "keyUsage=keyCertSign,cRLSign"]
+    if issuer:
+        signed = ["-CA", issuer + ".crt", "-CAkey", issuer + ".key", "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=CA:false"]
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "30",
                     "-subj", "/CN=" + (subject or name), "-keyout", name + ".key", "-out", name + ".crt", *signed],
                    cwd=TMP, check=True, capture_output=True)

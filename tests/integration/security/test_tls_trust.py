@@ -14,7 +14,7 @@ def openssl(words, *more):
 
 def certify(name, issuer=None, subject=None, days=30, extension="subjectAltName=IP:127.0.0.1"):
     """Writes NAME.key, NAME.crt, and NAME.pem with both and the issuer's certificate."""
-    extension = extension if issuer else "basicConstraints=critical,CA:true"
+    extension = extension if issuer else "basicConstraints=critical,CA:true -addext keyUsage=keyCertSign,cRLSign"
     openssl("req -new -nodes -keyout %s.key -out request -subj /CN=%s -addext %s -newkey ec -pkeyopt ec_paramgen_curve:P-256" % (
         name, subject or name, extension))
     signer = "-CA %s.crt -CAkey %s.key" % (issuer, issuer) if issuer else "-key %s.key" % name

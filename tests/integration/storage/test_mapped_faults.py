@@ -7,6 +7,7 @@ from tests.harness.batches import batch
 from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace, libc
 from tests.harness.mapping import HTTP, active_segment, produce_until_mapped, segment_mappings, skip_unless_tmp_is_mapped
 from tests.harness.penstock import TMP, Broker, is_sanitized, left_out, run, wait_for
+from tests.harness.processes import pidfd_open
 
 STORAGE_ERROR = 56
 SYS_PROCESS_MADVISE, MADV_PAGEOUT = 440, 21
@@ -118,7 +119,7 @@ def evict(scene):
 
 
 def page_out(scene):
-    process = os.pidfd_open(scene.broker.process.pid)
+    process = pidfd_open(scene.broker.process.pid)
     with open(scene.segment, "rb") as f:
         os.fsync(f.fileno())
         for address, length in segment_mappings(scene.broker, scene.bad_dir):
