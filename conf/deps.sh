@@ -10,7 +10,7 @@
 # These options work only on Debian and Ubuntu:
 #
 #   --develop          adds the linters, clang and optional test tools
-#   --browser          adds Chromium and npm, for the console's tests
+#   --browser          adds Chromium, for the console's tests, which also need Node.js 26
 #   --cluster          adds Java and Maven, for Apache Kafka's controllers, and a KDC
 #   --images           adds the tools of the images with a shell
 #   --deploy           adds what `make check-deploy` needs
@@ -250,8 +250,6 @@ tests='curl jq openssl python3'
 develop='abigail-tools ccache clang clang-format cmake cppcheck debian-archive-keyring git kcat libclang-rt-dev librdkafka-dev lintian mold python3-venv rpm
     python3-confluent-kafka python3-kafka python3-yaml shellcheck btrfs-progs xfsprogs e2fsprogs rsync iproute2 mandoc strace zsh'
 kerberos='krb5-user libsasl2-modules-gssapi-mit libverto-libev1'
-browser=chromium
-has npm || browser="$browser nodejs npm" develop="$develop nodejs npm"
 cluster=
 has javac || cluster=default-jdk-headless
 has mvn || cluster="$cluster maven"
@@ -277,7 +275,7 @@ case $option in
     install_debs $cluster $kerberos
     extract_programs $kdc
     ;;
---browser) install_debs $browser ;;
+--browser) install_debs chromium ;;
 --images) install_debs $images ;;
 --deploy) install_debs $images $cluster debian-archive-keyring mmdebstrap procps python3-venv ;;
 --release) install_debs $images $release ;;
