@@ -57,7 +57,7 @@ with_curl() {
 with_maven() {
     {
         echo '<project><modelVersion>4.0.0</modelVersion><groupId>penstock</groupId><artifactId>jars</artifactId><version>1</version>'
-        echo '<build><plugins><plugin><artifactId>maven-dependency-plugin</artifactId><version>3.8.1</version>'
+        echo '<build><plugins><plugin><artifactId>maven-dependency-plugin</artifactId><version>3.11.0</version>'
         echo '<configuration><outputDirectory>libs</outputDirectory><artifactItems>'
         awk '{ print "<artifactItem><groupId>" $2 "</groupId><artifactId>" $3 "</artifactId><version>" $4 "</version></artifactItem>" }' \
             "$work/missing"
