@@ -1,5 +1,6 @@
 #include "broker/core/options/listener_promises.h"
 
+#include "broker/core/options/cluster_options.h"
 #include "broker/core/options/controller_options.h"
 #include "broker/core/options/listener_options.h"
 #include "common/array_length.h"

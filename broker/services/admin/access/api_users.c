@@ -5,6 +5,7 @@
 #include "broker/core/request/env.h"
 #include "broker/core/server/network/broker_client.h"
 #include "broker/services/http/api_read.h"
+#include "broker/services/http/context.h"
 #include "broker/services/http/local_client.h"
 #include "common/auth/scram.h"
 #include "common/json/json_writer.h"
