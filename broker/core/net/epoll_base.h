@@ -5,8 +5,8 @@
 #include <event2/event.h>
 
 /* A mailbox needs edge-triggered events, so the base uses epoll whatever libevent's environment variables
- * say. `flags` are further EVENT_BASE_FLAGs. Returns NULL on failure. The caller frees the base. */
-static inline struct event_base *epoll_base_new(int flags)
+ * say. Returns NULL on failure. The caller frees the base. */
+static inline struct event_base *epoll_base_new(void)
 {
     struct event_config *config = event_config_new();
     struct event_base *base;
@@ -14,7 +14,7 @@ static inline struct event_base *epoll_base_new(int flags)
     if (config == NULL)
         return NULL;
     event_config_require_features(config, EV_FEATURE_ET);
-    event_config_set_flag(config, EVENT_BASE_FLAG_IGNORE_ENV | flags);
+    event_config_set_flag(config, EVENT_BASE_FLAG_IGNORE_ENV);
     base = event_base_new_with_config(config);
     event_config_free(config);
     return base;

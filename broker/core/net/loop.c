@@ -76,7 +76,7 @@ enum pst_status loop_new(unsigned index, const struct clock *clock, struct loop 
     list_init(&loop->sockets);
     loop_conns_init(loop);
     loop->read_buffer = aligned_alloc(LOOP_READ_ALIGNMENT, LOOP_READ_BYTES);
-    loop->base = epoll_base_new(0);
+    loop->base = epoll_base_new();
     if (loop->read_buffer == NULL || loop->base == NULL)
         goto fail;
     status = mailbox_new_with_fd(&loop->box);

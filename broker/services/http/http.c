@@ -262,9 +262,9 @@ static enum pst_status prepare_http(struct http_server *server)
         status = http_start_pool(server, (enum http_executor)i);
     if (status != PST_OK)
         return status;
-    /* For each request, libevent turns reading and writing on and off. Most of that cancels out within one
-     * turn. */
-    server->base = epoll_base_new(EVENT_BASE_FLAG_EPOLL_USE_CHANGELIST);
+    /* libevent's change list would save several calls for each request. Do not use it: it calls epoll_ctl for
+     * closed sockets, whose numbers other threads may be using, and TSan reports that as a race. */
+    server->base = epoll_base_new();
     server->http = server->base == NULL ? NULL : evhttp_new(server->base);
     if (server->http == NULL)
         return PST_NOMEM;

@@ -17,7 +17,7 @@ from tests.harness.queue_client import create_queue
 SMALL = [topic + ".num.partitions=1" for topic in ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic")]
 JOBS, TRACE = 200, Path(TMP, "trace")
 # For each job, with its two requests. On a slow machine, timers add calls that wait, and heartbeats add a few of the others.
-LIMITS = {"epoll_ctl": 6.5, "writev": 2.1, "socketpair": 0.2, "getpeername": 0.2, "getrandom": 0.2}
+LIMITS = {"epoll_ctl": 10.5, "writev": 2.1, "socketpair": 0.2, "getpeername": 0.2, "getrandom": 0.2}
 READS_MAX = 4.5  # one by the share thread, one for the response, and the journal's copies of the job and of its state
 
 
