@@ -1307,12 +1307,15 @@ static void a_follower_with_a_slow_disk_reports_no_start_early(void **state)
 }
 
 static struct clock unhooked_clock;
+static _Thread_local bool is_next_reading_hooked;
 
 /* A read of a log with a TTL asks the clock after it has taken the high watermark. A then follows B, and gets
  * a record at offset 1 that is not committed yet. */
 static int64_t replace_tail_meanwhile(const struct clock *clock)
 {
-    logs[A].clock.clock = unhooked_clock;
+    if (!is_next_reading_hooked)
+        return unhooked_clock.monotonic_us(clock);
+    is_next_reading_hooked = false;
     elect_uncleanly(B);
     assign(B, true);
     put("new", "leader");
@@ -1329,6 +1332,8 @@ static void a_read_that_a_truncation_overtakes_returns_nothing_uncommitted(void 
     enum pst_status status;
 
     (void)state;
+    unhooked_clock = logs[A].clock.clock;
+    logs[A].clock.clock.monotonic_us = replace_tail_meanwhile;
     put_several(1);
     catch_up();
     assign(A, false);
@@ -1336,8 +1341,7 @@ static void a_read_that_a_truncation_overtakes_returns_nothing_uncommitted(void 
     logs[A].config.ttl_ms = DAY_MS;
     log_set_config(logs[A].log, &logs[A].config);
     partition_warm(partitions[A], 1, read.view);
-    unhooked_clock = logs[A].clock.clock;
-    logs[A].clock.clock.monotonic_us = replace_tail_meanwhile;
+    is_next_reading_hooked = true;
     status = partition_read(partitions[A], &read);
     segment_unref(read.fetch.slice.segment);
     assert_int_equal(assigned.leader, B);
