@@ -9,6 +9,7 @@ from tests.cluster.combined import START_SECONDS, controller_settings
 from tests.harness.charts import CHART, ONLINE, UPGRADE, ApiMock, chart_at, parse_objects
 from tests.harness.penstock import BUILD, TMP, run, wait_for
 from tests.harness.releases import commit_of, has_commit
+from tests.harness.stores import isolate
 
 ADDRESSES = ["127.0.0.1%d" % index for index in range(3)]
 VALUES = "tls.source=secret,tls.secretName=company,tls.subject=CN=kafka,tls.hosts={%s}" % ",".join(ADDRESSES)
@@ -95,6 +96,7 @@ try:
 except Skip as reason:
     print(reason)
     sys.exit(77)
+isolate()
 api = ApiMock()
 os.environ.update(KUBECONFIG=os.devnull, KUBECACHEDIR=TMP, HELM_KUBEAPISERVER=api.url)
 company = make_company_certificates()
