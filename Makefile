@@ -304,7 +304,7 @@ $(BUILD)/static/penstock: $(CLI_OBJ) $(BROKER_LIB) $(CLIENT_LIB)
 $(STATIC): $(BUILD)/common/static_program.o
 	@mkdir -p $(@D)
 	$(call say,LINK)
-	$(Q)$(CC) -static -s -Wl,-Map=$@.map -o $@ $(filter %.o %.a,$^) $(ALL_LDFLAGS) $(STATIC_LIBS) 2>$@.log || { cat $@.log; exit 1; }
+	$(Q)$(CC) -static -s -Wl,-Map=$@.map -o $@ $(filter %.o %.a,$^) $(ALL_LDFLAGS) $(STATIC_LIBS) >$@.log 2>&1 || { cat $@.log; exit 1; }
 
 # The programs of the images have a loader and libraries of their own, so they also run when copied onto another base image.
 # Unlike a RUNPATH, an RPATH applies to the libraries' dependencies too.
