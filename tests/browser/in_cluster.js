@@ -311,7 +311,7 @@ test('transactions: see aborted and pending records, and abort one', () =>
     await row(page, '4 aborted').waitFor();
   }));
 
-test('groups of each protocol, and a reset', () =>
+test('groups of each protocol, a reset and a skip', () =>
   asAdmin('groups', async (page) => {
     await sees(row(page, 'billing'), /keeping up\s*2\s*0/);
     await row(page, MARKUP).waitFor();
@@ -338,6 +338,16 @@ test('groups of each protocol, and a reset', () =>
     await button(page, 'Reset 6 partitions').click();
     await open(page, 'Back to the group');
     await figures(page, /Lag\s*1,200/);
+    await open(page, 'Skip a record…');
+    await page.getByLabel('Partition').selectOption('orders:0');
+    await page.getByLabel('Offset').fill('0');
+    await button(page, 'Show the record').click();
+    await button(page, 'Skip this record').waitFor();
+    await look(page, 'group-skip');
+    await button(page, 'Skip this record').click();
+    await status(page, 'Skipped orders:0, offset 0');
+    await open(page, 'Back to the group');
+    await figures(page, /Lag\s*1,199/);
     for (const address of CONSOLES) {
       for (const path of ['groups', 'groups/billing', 'groups/shipping', 'groups/workers']) assert.equal((await get(path, address)).status, undefined);
     }
