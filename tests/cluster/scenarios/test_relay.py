@@ -118,6 +118,7 @@ def a_condition_needs_brokers_that_know_its_operators() -> None:
     assert set_filter("key != 'a <> b' and not header.in exists")[0] == set_filter("tag:in|between")[0] == 0
     assert register_absent_broker(9, [*earlier, "penstock.sql.conditions"]) == 0
     bed.wait(lambda: set_filter("key in ('a', 'b')")[0] == 0, "the upgrade")
+    assert alter(bed.routes.to(1), GROUP, "picky", {"penstock.share.filter": None})[0] == 0  # a later scenario lists the groups that have settings
     assert ask(bed.routes.to(1), "UnregisterBroker", 0, {"brokerId": 9})["errorCode"] == 0
 
 
