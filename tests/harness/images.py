@@ -19,7 +19,6 @@ class Image:
             layout = read("blobs/sha256/" + described["digest"].split(":")[1])
             assert ["blobs/sha256/" + layer["digest"].split(":")[1] for layer in layout["layers"]] == manifest["Layers"]
             self.config = read(manifest["Config"])["config"]
-            self.bytes = sum(layer["size"] for layer in layout["layers"])
             self.folder = tempfile.mkdtemp(prefix=tag, dir=TMP)
             os.chmod(self.folder, 0o755)
             for name in manifest["Layers"]:

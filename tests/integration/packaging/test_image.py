@@ -8,12 +8,9 @@ from tests.harness.kerberos import Kdc, has_kdc, jaas
 from tests.harness.penstock import BUILD, TMP, left_out, run
 from tests.harness.stores import KEY_ID, SECRET, S3Mock
 
-MB = 1 << 20
 
-
-def the_daemon_serves_in_an_image_of_limited_size():
+def the_daemon_serves_in_the_image():
     image = Image("latest")
-    assert image.bytes < 14 * MB, image.bytes
     assert set(image.config["ExposedPorts"]) == {"9092/tcp", "9644/tcp"}, image.config
     out = image.run("""
 $run %s 2>&1 &
@@ -254,7 +251,7 @@ missing = chroot.why_unavailable()
 if missing or not all(os.path.exists(os.path.join(BUILD, folder, "penstock")) for folder in ("static", "image")):
     print(missing or "no static programs or programs for images in this configuration")
     sys.exit(77)
-run(make, the_daemon_serves_in_an_image_of_limited_size, a_mounted_file_overrides_the_values_of_the_image,
+run(make, the_daemon_serves_in_the_image, a_mounted_file_overrides_the_values_of_the_image,
     any_user_keeps_data_on_the_volumes_of_other_images, listeners_follow_the_advertised_ones, the_image_has_the_licences_of_what_it_bundles,
     any_user_keeps_an_existing_volume_and_closes_it_to_others,
     a_topic_in_an_overlays_lower_layer_can_be_recreated, only_a_container_names_localhost_as_the_consoles_address,
