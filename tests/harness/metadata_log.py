@@ -6,7 +6,7 @@ from tests.harness.batches import batch, raw_batches
 from tests.harness.messages import encode
 from tests.harness.penstock import Broker
 
-RECORD_TYPES = {"RegisterBrokerRecord": 0, "ConfigRecord": 4}
+RECORD_TYPES = {"RegisterBrokerRecord": 0, "ConfigRecord": 4, "PartitionChangeRecord": 5}
 
 
 def append_metadata_record(broker: Broker, name: str, fields: dict) -> None:

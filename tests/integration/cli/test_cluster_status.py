@@ -3,8 +3,12 @@ import json
 import os
 import subprocess
 
+from tests.harness.batches import batch
+from tests.harness.messages import ask
 from tests.harness.metadata_log import append_metadata_record
 from tests.harness.penstock import BUILD, Broker, run
+
+INVALID_REPLICATION_FACTOR = 38
 
 
 def status(*arguments: str) -> tuple[int, str]:
@@ -46,6 +50,31 @@ def a_broker_that_is_only_registered_has_a_remedy() -> None:
     assert status()[0] == 0
 
 
+def a_broker_that_ran_when_kafka_stopped_is_fenced() -> None:
+    """Broker 3 was in the ISR of two partitions and led one of them. It also had the only replica of the third."""
+    def described() -> dict:
+        return ask(broker.client(), "Metadata", 12, {"topics": [{"name": "orders"}]})
+
+    topic_id = described()["topics"][0]["topicId"]
+    broker.stop()
+    append_metadata_record(broker, "RegisterBrokerRecord", {"brokerId": 3, "brokerEpoch": 5, "fenced": False,
+                                                            "endPoints": [{"name": "PLAINTEXT", "host": "127.0.0.1", "port": broker.port}]})
+    for index, replicas in enumerate(([7, 3], [3, 7], [3])):
+        append_metadata_record(broker, "PartitionChangeRecord",
+                               {"topicId": topic_id, "partitionId": index, "replicas": replicas, "isr": replicas, "leader": replicas[0]})
+    for _ in range(2):
+        broker.start()
+        answer = described()
+        assert [node["nodeId"] for node in answer["brokers"]] == [7], answer
+        partitions = sorted((p["partitionIndex"], p["leaderId"], p["isrNodes"]) for p in answer["topics"][0]["partitions"])
+        assert partitions == [(0, 7, [7]), (1, 7, [7]), (2, -1, [3])], partitions
+        assert [broker.client().produce("orders", batch([b"one"]), index)[0] for index in (0, 1)] == [0, 0]
+        assert ask(broker.client(), "CreateTopics", 7, {"topics": [{"name": "two", "numPartitions": 1, "replicationFactor": 2}],
+                                                        "timeoutMs": 30000})["topics"][0]["errorCode"] == INVALID_REPLICATION_FACTOR
+        broker.stop()
+
+
 broker = Broker(settings=["node.id=7", "penstock.http.listener="]).start()
 broker.client().create_topic("orders", 3)
-run(all_is_well, json_has_one_object_per_line, internal_replicas_are_counted_separately, a_broker_that_is_only_registered_has_a_remedy)
+run(all_is_well, json_has_one_object_per_line, internal_replicas_are_counted_separately, a_broker_that_is_only_registered_has_a_remedy,
+    a_broker_that_ran_when_kafka_stopped_is_fenced)
