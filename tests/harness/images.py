@@ -23,6 +23,7 @@ class Image:
             os.chmod(self.folder, 0o755)
             for name in manifest["Layers"]:
                 with tarfile.open(fileobj=archive.extractfile(name), mode="r:gz") as layer:
+                    layer.extraction_filter = lambda member, _: member  # the default drops owners and modes
                     layer.extractall(self.folder, numeric_owner=True)
         # container engines create these
         for name in ("dev", "proc"):
