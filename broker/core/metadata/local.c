@@ -373,9 +373,8 @@ struct local_election {
     bool unclean;
 };
 
-/* Makes this broker the leader and the only member of the ISR wherever it is in the ISR (or in the ELR, if
- * the ISR is empty). The other partitions get no leader. Also begins a new leader epoch wherever records may
- * have been lost. */
+/* Makes this broker the leader and the only member of the ISR of each partition; a start has refused those
+ * that it may not lead. Also begins a new leader epoch wherever records may have been lost. */
 static bool elect_self_in_topic(void *arg, const struct metadata_topic *topic)
 {
     const struct local_election *election = arg;
@@ -384,13 +383,10 @@ static bool elect_self_in_topic(void *arg, const struct metadata_topic *topic)
     for (int32_t i = 0; i < topic->partition_count; i++) {
         const struct metadata_partition *p = topic->partitions[i];
         struct partition_change_record record;
-        bool leads = p->leader == us || metadata_ids_have(p->isr, p->isr_count, us) ||
-                     (p->isr_count == 0 && metadata_ids_have(p->eligible, p->eligible_count, us));
-        int32_t leader = leads ? us : METADATA_NO_LEADER;
-        bool elects = p->leader != leader || (leads && election->unclean);
-        bool changes_isr = leads && p->isr_count != 1;
+        bool elects = p->leader != us || election->unclean;
+        bool changes_isr = p->isr_count != 1;
         /* Kafka's controller logs an error for a replica that is in both the ISR and the ELR. */
-        bool ends_elr = leads && p->eligible_count + p->last_eligible_count > 0;
+        bool ends_elr = p->eligible_count + p->last_eligible_count > 0;
         int32_t isr[] = {us};
 
         if (!elects && !changes_isr && !ends_elr)
@@ -399,7 +395,7 @@ static bool elect_self_in_topic(void *arg, const struct metadata_topic *topic)
         record.topic_id = topic->id;
         record.partition_id = i;
         if (elects)
-            record.leader = leader;
+            record.leader = us;
         if (ends_elr)
             record.eligible_leader_replicas_count = record.last_known_elr_count = 0;
         if (changes_isr) {

@@ -2,6 +2,7 @@
 import json
 import os
 import subprocess
+from pathlib import Path
 
 from tests.harness.batches import batch
 from tests.harness.messages import ask
@@ -50,31 +51,43 @@ def a_broker_that_is_only_registered_has_a_remedy() -> None:
     assert status()[0] == 0
 
 
-def a_broker_that_ran_when_kafka_stopped_is_fenced() -> None:
-    """Broker 3 was in the ISR of two partitions and led one of them. It also had the only replica of the third."""
-    def described() -> dict:
-        return ask(broker.client(), "Metadata", 12, {"topics": [{"name": "orders"}]})
+def described() -> dict:
+    return ask(broker.client(), "Metadata", 12, {"topics": [{"name": "orders"}]})
 
+
+def stop_with_partitions(*states: tuple[list[int], list[int]]) -> None:
+    """Leaves the metadata as Kafka does if broker 3 is still running. Each state has a partition's replicas and its ISR."""
     topic_id = described()["topics"][0]["topicId"]
     broker.stop()
     append_metadata_record(broker, "RegisterBrokerRecord", {"brokerId": 3, "brokerEpoch": 5, "fenced": False,
                                                             "endPoints": [{"name": "PLAINTEXT", "host": "127.0.0.1", "port": broker.port}]})
-    for index, replicas in enumerate(([7, 3], [3, 7], [3])):
+    for index, (replicas, isr) in enumerate(states):
         append_metadata_record(broker, "PartitionChangeRecord",
-                               {"topicId": topic_id, "partitionId": index, "replicas": replicas, "isr": replicas, "leader": replicas[0]})
-    for _ in range(2):
-        broker.start()
-        answer = described()
-        assert [node["nodeId"] for node in answer["brokers"]] == [7], answer
-        partitions = sorted((p["partitionIndex"], p["leaderId"], p["isrNodes"]) for p in answer["topics"][0]["partitions"])
-        assert partitions == [(0, 7, [7]), (1, 7, [7]), (2, -1, [3])], partitions
-        assert [broker.client().produce("orders", batch([b"one"]), index)[0] for index in (0, 1)] == [0, 0]
-        assert ask(broker.client(), "CreateTopics", 7, {"topics": [{"name": "two", "numPartitions": 1, "replicationFactor": 2}],
-                                                        "timeoutMs": 30000})["topics"][0]["errorCode"] == INVALID_REPLICATION_FACTOR
-        broker.stop()
+                               {"topicId": topic_id, "partitionId": index, "replicas": replicas, "isr": isr, "leader": isr[0] if isr else -1})
+
+
+def a_broker_that_ran_when_kafka_stopped_is_fenced() -> None:
+    stop_with_partitions(([7, 3], [7, 3]), ([3, 7], [3, 7]), ([7], []))
+    answer = ask(broker.start().client(), "CreateTopics", 7, {"topics": [{"name": "two", "numPartitions": 1, "replicationFactor": 2}], "timeoutMs": 30000})
+    assert answer["topics"][0]["errorCode"] == INVALID_REPLICATION_FACTOR, answer
+    answer = described()
+    assert [node["nodeId"] for node in answer["brokers"]] == [7], answer
+    assert [(p["leaderId"], p["isrNodes"]) for p in answer["topics"][0]["partitions"]] == [(7, [7])] * 3, answer
+    assert [broker.client().produce("orders", batch([b"one"]), index)[0] for index in range(3)] == [0, 0, 0]
+
+
+def a_partition_whose_newest_records_are_elsewhere_stops_the_start() -> None:
+    def metadata_files() -> dict:
+        return {path: path.read_bytes() for path in Path(broker.dir, "__cluster_metadata-0").iterdir()}
+
+    stop_with_partitions(([7], [7]), ([7, 3], [3]))
+    before = metadata_files()
+    done = subprocess.run(broker.command(), timeout=60, text=True, capture_output=True)
+    assert done.returncode > 0 and "another broker has the newest records of orders-1" in done.stderr, done
+    assert metadata_files() == before
 
 
 broker = Broker(settings=["node.id=7", "penstock.http.listener="]).start()
 broker.client().create_topic("orders", 3)
 run(all_is_well, json_has_one_object_per_line, internal_replicas_are_counted_separately, a_broker_that_is_only_registered_has_a_remedy,
-    a_broker_that_ran_when_kafka_stopped_is_fenced)
+    a_broker_that_ran_when_kafka_stopped_is_fenced, a_partition_whose_newest_records_are_elsewhere_stops_the_start)
