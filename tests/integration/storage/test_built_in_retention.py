@@ -123,11 +123,12 @@ def objects_stay_for_a_week() -> None:
 
     broker.kill()  # afterwards only the store knows the times
     first, *later = broker.objects("uploaded")
+    first_end = int(os.path.basename(first)[:20])  # the local retention can close a segment of old records before it is full
     backdate([first], 8)
     backdate(later, 6)
-    broker.start().wait_for_offset("uploaded", EARLIEST, 4)
+    broker.start().wait_for_offset("uploaded", EARLIEST, first_end)
     broker.let_rounds_pass()
-    assert broker.offset("uploaded", EARLIEST) == 4 and len(broker.values("uploaded", 4)) == 6
+    assert broker.offset("uploaded", EARLIEST) == first_end and len(broker.values("uploaded", first_end)) == 10 - first_end
     broker.shift_clock(8 * DAY_MS)
     broker.wait_for_offset("uploaded", EARLIEST, 10)
     broker.stop()
