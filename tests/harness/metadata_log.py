@@ -9,9 +9,9 @@ from tests.harness.penstock import Broker
 RECORD_TYPES = {"RegisterBrokerRecord": 0, "ConfigRecord": 4, "PartitionChangeRecord": 5}
 
 
-def append_metadata_record(broker: Broker, name: str, fields: dict) -> None:
+def append_metadata_record(broker: Broker, name: str, fields: dict, version: int = 0) -> None:
     with open(max(glob.glob(broker.dir + "/__cluster_metadata-0/*.log")), "r+b") as f:
         *_, last = raw_batches(f.read())
-        added = batch([bytes([1, RECORD_TYPES[name], 0]) + encode(name, 0, fields)], keys=[None], base_offset=last.end)
+        added = batch([bytes([1, RECORD_TYPES[name], version]) + encode(name, version, fields)], keys=[None], base_offset=last.end)
         f.seek(last.position + len(last.data))
         f.write(added[:12] + struct.pack(">i", last.epoch) + added[16:])

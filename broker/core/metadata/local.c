@@ -309,18 +309,6 @@ static const struct {
 };
 #define SUPPORTED_FEATURES (sizeof supported_features / sizeof supported_features[0])
 
-static void add_fencing(struct local_write *write, int32_t broker_id, int64_t epoch, bool is_fenced)
-{
-    struct broker_registration_change_record change;
-
-    message_init(&broker_registration_change_record_schema, &change);
-    change.broker_id = broker_id;
-    change.broker_epoch = epoch;
-    change.fenced = is_fenced ? 1 : -1;
-    local_write_add(write, RECORD_BROKER_REGISTRATION_CHANGE, 1, &broker_registration_change_record_schema,
-                    &change);
-}
-
 /* Returns the broker epoch of the registration. */
 static int64_t add_registration(struct local_write *write, const struct metadata_registration *registration)
 {
@@ -330,6 +318,7 @@ static int64_t add_registration(struct local_write *write, const struct metadata
         calloc(registration->endpoint_count + 1, sizeof *endpoints);
     struct register_broker_record_broker_feature features[SUPPORTED_FEATURES];
     struct register_broker_record record;
+    struct broker_registration_change_record change;
 
     if (endpoints == NULL) {
         write->status = PST_NOMEM;
@@ -363,7 +352,12 @@ static int64_t add_registration(struct local_write *write, const struct metadata
     record.log_dirs_count = records_have_directories(md->image) ? (int32_t)md->directory_count : 0;
     local_write_add(write, RECORD_REGISTER_BROKER, registration_record_version(md->image),
                     &register_broker_record_schema, &record);
-    add_fencing(write, md->settings.node_id, record.broker_epoch, false);
+    message_init(&broker_registration_change_record_schema, &change);
+    change.broker_id = md->settings.node_id;
+    change.broker_epoch = record.broker_epoch;
+    change.fenced = -1;
+    local_write_add(write, RECORD_BROKER_REGISTRATION_CHANGE, 1, &broker_registration_change_record_schema,
+                    &change);
     free(endpoints);
     return record.broker_epoch;
 }
@@ -373,8 +367,16 @@ struct local_election {
     bool unclean;
 };
 
-/* Makes this broker the leader and the only member of the ISR of each partition; a start has refused those
- * that it may not lead. Also begins a new leader epoch wherever records may have been lost. */
+bool local_may_lead(const struct metadata_partition *p, int32_t node_id)
+{
+    if (p->isr_count > 0)
+        return metadata_ids_have(p->isr, p->isr_count, node_id);
+    return metadata_ids_have(p->eligible, p->eligible_count, node_id) ||
+           (p->replica_count == 1 && p->replicas[0] == node_id);
+}
+
+/* Makes this broker the leader of each leaderless partition that it may lead. Also begins a new leader epoch
+ * wherever records may have been lost. */
 static bool elect_self_in_topic(void *arg, const struct metadata_topic *topic)
 {
     const struct local_election *election = arg;
@@ -383,22 +385,22 @@ static bool elect_self_in_topic(void *arg, const struct metadata_topic *topic)
     for (int32_t i = 0; i < topic->partition_count; i++) {
         const struct metadata_partition *p = topic->partitions[i];
         struct partition_change_record record;
-        bool elects = p->leader != us || election->unclean;
-        bool changes_isr = p->isr_count != 1;
+        bool ours = p->leader == us && election->unclean;
+        bool vacant = p->leader == METADATA_NO_LEADER && local_may_lead(p, us);
         /* Kafka's controller logs an error for a replica that is in both the ISR and the ELR. */
-        bool ends_elr = p->eligible_count + p->last_eligible_count > 0;
+        bool ends_elr = (vacant || p->leader == us) && p->eligible_count + p->last_eligible_count > 0;
         int32_t isr[] = {us};
 
-        if (!elects && !changes_isr && !ends_elr)
+        if (!ours && !vacant && !ends_elr)
             continue;
         message_init(&partition_change_record_schema, &record);
         record.topic_id = topic->id;
         record.partition_id = i;
-        if (elects)
+        if (ours || vacant)
             record.leader = us;
         if (ends_elr)
             record.eligible_leader_replicas_count = record.last_known_elr_count = 0;
-        if (changes_isr) {
+        if (p->isr_count == 0) {
             record.isr = isr;
             record.isr_count = 1;
         }
@@ -407,18 +409,6 @@ static bool elect_self_in_topic(void *arg, const struct metadata_topic *topic)
                         &partition_change_record_schema, &record);
     }
     return election->write->status == PST_OK;
-}
-
-/* Kafka's controller may have stopped while other brokers were running. They cannot reach a standalone
- * broker, and no controller is left to notice that their sessions have ended. */
-static void fence_other_brokers(struct local_write *write, const struct metadata_image *image)
-{
-    for (unsigned i = 0; i < metadata_broker_count(image); i++) {
-        const struct metadata_broker *broker = metadata_broker_at(image, i);
-
-        if (broker->id != write->md->settings.node_id && !broker->fenced)
-            add_fencing(write, broker->id, broker->epoch, true);
-    }
 }
 
 static void local_register(struct metadata *md, const struct metadata_registration *registration,
@@ -432,7 +422,6 @@ static void local_register(struct metadata *md, const struct metadata_registrati
     metadata_note_directories(md, registration);
     local_write_begin(md, &write);
     epoch = add_registration(&write, registration);
-    fence_other_brokers(&write, before);
     metadata_topic_each(before, elect_self_in_topic, &election);
     if (local_write_end(&write, false, op) == KAFKA_NONE)
         atomic_store_explicit(&md->broker_epoch, epoch, memory_order_relaxed);

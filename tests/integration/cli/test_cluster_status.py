@@ -9,8 +9,6 @@ from tests.harness.messages import ask
 from tests.harness.metadata_log import append_metadata_record
 from tests.harness.penstock import BUILD, Broker, run
 
-INVALID_REPLICATION_FACTOR = 38
-
 
 def status(*arguments: str) -> tuple[int, str]:
     done = subprocess.run([os.path.join(BUILD, "penstock"), "cluster", "status", "-b", "127.0.0.1:%d" % broker.port, *arguments],
@@ -51,43 +49,41 @@ def a_broker_that_is_only_registered_has_a_remedy() -> None:
     assert status()[0] == 0
 
 
-def described() -> dict:
-    return ask(broker.client(), "Metadata", 12, {"topics": [{"name": "orders"}]})
+def left_by_kafka(name: str, is_fenced: bool, **partition: object) -> Broker:
+    """Returns the stopped node 1, whose metadata has broker 3 and this state of its only partition."""
+    node = Broker(name).start()
+    node.client().create_topic("orders", 1)
+    topic_id = ask(node.client(), "Metadata", 12, {"topics": [{"name": "orders"}]})["topics"][0]["topicId"]
+    node.stop()
+    append_metadata_record(node, "RegisterBrokerRecord", {"brokerId": 3, "fenced": is_fenced})
+    append_metadata_record(node, "PartitionChangeRecord", {"topicId": topic_id, "partitionId": 0, "leader": -1, **partition}, version=2)
+    return node
 
 
-def stop_with_partitions(*states: tuple[list[int], list[int]]) -> None:
-    """Leaves the metadata as Kafka does if broker 3 is still running. Each state has a partition's replicas and its ISR."""
-    topic_id = described()["topics"][0]["topicId"]
-    broker.stop()
-    append_metadata_record(broker, "RegisterBrokerRecord", {"brokerId": 3, "brokerEpoch": 5, "fenced": False,
-                                                            "endPoints": [{"name": "PLAINTEXT", "host": "127.0.0.1", "port": broker.port}]})
-    for index, (replicas, isr) in enumerate(states):
-        append_metadata_record(broker, "PartitionChangeRecord",
-                               {"topicId": topic_id, "partitionId": index, "replicas": replicas, "isr": isr, "leader": isr[0] if isr else -1})
+def a_kafka_that_needs_another_broker_is_refused() -> None:
+    """A node that has taken over before this check existed must still start."""
+    for name, is_fenced, partition in (("running", False, {"isr": [1]}), ("in-sync", True, {"replicas": [1, 3], "isr": [3]}),
+                                       ("eligible", True, {"replicas": [1, 3], "isr": [], "eligibleLeaderReplicas": [3]})):
+        node = left_by_kafka(name, is_fenced, **partition)
+        copy = Path(node.dir, "metadata.copy").rename(node.dir + ".copy")
+        before = {path: path.read_bytes() for path in Path(node.dir, "__cluster_metadata-0").iterdir()}
+        done = subprocess.run(node.command(), timeout=60, text=True, capture_output=True)
+        assert done.returncode > 0 and "this Kafka had another broker" in done.stderr, (name, done)
+        assert {path: path.read_bytes() for path in Path(node.dir, "__cluster_metadata-0").iterdir()} == before
+        copy.rename(Path(node.dir, "metadata.copy"))
+        node.start().stop()
 
 
-def a_broker_that_ran_when_kafka_stopped_is_fenced() -> None:
-    stop_with_partitions(([7, 3], [7, 3]), ([3, 7], [3, 7]), ([7], []))
-    answer = ask(broker.start().client(), "CreateTopics", 7, {"topics": [{"name": "two", "numPartitions": 1, "replicationFactor": 2}], "timeoutMs": 30000})
-    assert answer["topics"][0]["errorCode"] == INVALID_REPLICATION_FACTOR, answer
-    answer = described()
-    assert [node["nodeId"] for node in answer["brokers"]] == [7], answer
-    assert [(p["leaderId"], p["isrNodes"]) for p in answer["topics"][0]["partitions"]] == [(7, [7])] * 3, answer
-    assert [broker.client().produce("orders", batch([b"one"]), index)[0] for index in range(3)] == [0, 0, 0]
-
-
-def a_partition_whose_newest_records_are_elsewhere_stops_the_start() -> None:
-    def metadata_files() -> dict:
-        return {path: path.read_bytes() for path in Path(broker.dir, "__cluster_metadata-0").iterdir()}
-
-    stop_with_partitions(([7], [7]), ([7, 3], [3]))
-    before = metadata_files()
-    done = subprocess.run(broker.command(), timeout=60, text=True, capture_output=True)
-    assert done.returncode > 0 and "another broker has the newest records of orders-1" in done.stderr, done
-    assert metadata_files() == before
+def a_kafka_whose_other_broker_stopped_first_is_taken_over() -> None:
+    for name, partition in (("last", {"replicas": [1, 3], "isr": [], "eligibleLeaderReplicas": [1]}), ("only", {"isr": []})):
+        node = left_by_kafka(name, True, **partition)
+        Path(node.dir, "metadata.copy").unlink()
+        assert node.start().client().produce("orders", batch([b"one"])) == (0, 0)
+        assert node.restart().client().read_all("orders") == [b"one"]
+        node.stop()
 
 
 broker = Broker(settings=["node.id=7", "penstock.http.listener="]).start()
 broker.client().create_topic("orders", 3)
 run(all_is_well, json_has_one_object_per_line, internal_replicas_are_counted_separately, a_broker_that_is_only_registered_has_a_remedy,
-    a_broker_that_ran_when_kafka_stopped_is_fenced, a_partition_whose_newest_records_are_elsewhere_stops_the_start)
+    a_kafka_that_needs_another_broker_is_refused, a_kafka_whose_other_broker_stopped_first_is_taken_over)

@@ -124,6 +124,7 @@ def objects_stay_for_a_week() -> None:
     broker.kill()  # afterwards only the store knows the times
     first, *later = broker.objects("uploaded")
     first_end = int(os.path.basename(first)[:20])  # the local retention can close a segment of old records before it is full
+    assert later
     backdate([first], 8)
     backdate(later, 6)
     broker.start().wait_for_offset("uploaded", EARLIEST, first_end)
