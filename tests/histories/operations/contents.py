@@ -44,7 +44,7 @@ SET_BY_COMMANDS = {"penstock.queue", "penstock.mirror", "penstock.undelete"}
 
 # The applications work on QUEUE. The other queue is paused, and has a job that waits for its retry.
 QUEUE, PAUSED_QUEUE = "mail", "reports"
-QUEUES = {QUEUE: {"max_attempts": 20, "backoff_ms": [0], "lock_ms": DAY_MS},
+QUEUES = {QUEUE: {"max_attempts": 20, "backoff_ms": [0], "lock_ms": DAY_MS, "dead_retention_ms": 30 * DAY_MS},
           PAUSED_QUEUE: {"max_attempts": 3, "backoff_ms": [DAY_MS], "ordered": True, "partitions": 2, "max_running": 100, "dead_retention_ms": DAY_MS}}
 SHARE_GROUP = "auditors"
 GROUP_SETTINGS = {SHARE_GROUP: {"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed", "penstock.share.order": "key"},
