@@ -14,6 +14,7 @@ from tests.harness.messages import ask
 from tests.harness.penstock import run
 
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT, WAIT_ALL = 17, 0x4206, 0x4207, 0x40000000
+NOT_LEADER_OR_FOLLOWER = 6
 libc = ctypes.CDLL(None, use_errno=True)
 
 
@@ -52,10 +53,14 @@ def ordinary_users_are_sent_away_until_the_thread_responds() -> None:
     eventually(lambda: node.send("/health/ready").status == 200 and broker_ids() == {1, 2})
     alice, admin = log_in("alice"), log_in("admin")
     assert is_served(alice) and node.ask("GET", "/topics", login="alice:secret")[0] == 200
+    assert ask(admin, "CreateTopics", 4, {"timeoutMs": 60000, "topics": [
+        {"name": "read", "numPartitions": -1, "replicationFactor": -1, "assignments": [{"partitionIndex": 0, "brokerIds": [1, 2]}]}]})["topics"][0]["errorCode"] == 0
+    eventually(lambda: admin.fetch("read", 0)[0] == 0)
     with stopped_control_thread():
         eventually(lambda: node.send("/health/ready").read().startswith(b"behind"), 60)
         eventually(lambda: not is_served(alice) and " control.behind " in node.text() and broker_ids() == {2})
         assert not is_served(log_in("alice")) and node.ask("GET", "/topics", login="alice:secret")[0] == 503
+        assert admin.fetch("read", 0)[0] == NOT_LEADER_OR_FOLLOWER
         assert is_served(admin) and node.send("/health/ready").status == 503
     eventually(lambda: node.send("/health/ready").status == 200 and broker_ids() == {1, 2} and " control.responds " in node.text())
     assert is_served(log_in("alice"))
