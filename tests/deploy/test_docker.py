@@ -62,7 +62,7 @@ def an_ordinary_user_starts_the_secured_file_next():
 
 
 def the_dockerfile_puts_the_same_broker_on_another_base():
-    host.run("tar -chP /lib64/ld-* /lib/ld-* /lib/*/lib{c,m,z,gcc_s,stdc++}.so.? --ignore-failed-read | docker import - base")
+    host.run("tar -chP /lib64/ld-* /lib/ld-* /lib/*/lib{c,dl,m,pthread,rt,z,gcc_s,stdc++}.so.? --ignore-failed-read | docker import - base")
     host.run("docker build --build-arg BASE=base --build-arg PENSTOCK=penstock:controller -t own - < conf/packages/Dockerfile")
     own, shipped = (inspect(name)["Config"] for name in ("own", "penstock:latest"))
     for key in ("User", "ExposedPorts", "Volumes", "WorkingDir", "Entrypoint", "StopSignal"):
