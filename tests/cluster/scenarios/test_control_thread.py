@@ -49,12 +49,17 @@ def broker_ids() -> set[int]:
     return {broker["nodeId"] for broker in ask(other.client(), "Metadata", 9, {"topics": []})["brokers"]}
 
 
+def create_on(brokers: list[int], name: str, configs: list[dict]) -> None:
+    assert ask(node.client(), "CreateTopics", 4, {"timeoutMs": 60000, "topics": [
+        {"name": name, "numPartitions": -1, "replicationFactor": -1, "assignments": [{"partitionIndex": 0, "brokerIds": brokers}],
+         "configs": configs}]})["topics"][0]["errorCode"] == 0
+
+
 def ordinary_users_are_sent_away_until_the_thread_responds() -> None:
     eventually(lambda: node.send("/health/ready").status == 200 and broker_ids() == {1, 2})
     alice, admin = log_in("alice"), log_in("admin")
     assert is_served(alice) and node.ask("GET", "/topics", login="alice:secret")[0] == 200
-    assert ask(admin, "CreateTopics", 4, {"timeoutMs": 60000, "topics": [
-        {"name": "read", "numPartitions": -1, "replicationFactor": -1, "assignments": [{"partitionIndex": 0, "brokerIds": [1, 2]}]}]})["topics"][0]["errorCode"] == 0
+    create_on([1, 2], "read", [])
     eventually(lambda: admin.fetch("read", 0)[0] == 0)
     with stopped_control_thread():
         eventually(lambda: node.send("/health/ready").read().startswith(b"behind"), 60)
@@ -69,9 +74,7 @@ def ordinary_users_are_sent_away_until_the_thread_responds() -> None:
 def links_pause_while_no_controller_is_heard() -> None:
     client = node.client()
     for name, configs in (("source", []), ("copy", [{"name": "penstock.copy.of", "value": "source"}])):
-        assert ask(client, "CreateTopics", 4, {"timeoutMs": 60000, "topics": [
-            {"name": name, "numPartitions": -1, "replicationFactor": -1, "assignments": [{"partitionIndex": 0, "brokerIds": [1]}],
-             "configs": configs}]})["topics"][0]["errorCode"] == 0
+        create_on([1], name, configs)
         eventually(lambda name=name: client.produce("source", batch([name.encode()]))[0] == 0)
     eventually(lambda: client.list_offset("copy", -1)[2] == 2)
     controller, = cluster.controllers
