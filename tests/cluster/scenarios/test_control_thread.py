@@ -7,6 +7,7 @@ import signal
 
 from tests.cluster.nodes import Cluster, eventually
 from tests.harness import teams
+from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.client import Client, Closed
 from tests.harness.http_api import AUTHORIZER, plain_users
@@ -49,17 +50,11 @@ def broker_ids() -> set[int]:
     return {broker["nodeId"] for broker in ask(other.client(), "Metadata", 9, {"topics": []})["brokers"]}
 
 
-def create_on(brokers: list[int], name: str, configs: list[dict]) -> None:
-    assert ask(node.client(), "CreateTopics", 4, {"timeoutMs": 60000, "topics": [
-        {"name": name, "numPartitions": -1, "replicationFactor": -1, "assignments": [{"partitionIndex": 0, "brokerIds": brokers}],
-         "configs": configs}]})["topics"][0]["errorCode"] == 0
-
-
 def ordinary_users_are_sent_away_until_the_thread_responds() -> None:
     eventually(lambda: node.send("/health/ready").status == 200 and broker_ids() == {1, 2})
     alice, admin = log_in("alice"), log_in("admin")
     assert is_served(alice) and node.ask("GET", "/topics", login="alice:secret")[0] == 200
-    create_on([1, 2], "read", [])
+    create(admin, "read", partitions=[[1, 2]])
     eventually(lambda: admin.fetch("read", 0)[0] == 0)
     with stopped_control_thread():
         eventually(lambda: node.send("/health/ready").read().startswith(b"behind"), 60)
@@ -73,8 +68,8 @@ def ordinary_users_are_sent_away_until_the_thread_responds() -> None:
 
 def links_pause_while_no_controller_is_heard() -> None:
     client = node.client()
-    for name, configs in (("source", []), ("copy", [{"name": "penstock.copy.of", "value": "source"}])):
-        create_on([1], name, configs)
+    for name, settings in ("source", {}), ("copy", {"penstock.copy.of": "source"}):
+        create(client, name, settings, [[1]])
         eventually(lambda name=name: client.produce("source", batch([name.encode()]))[0] == 0)
     eventually(lambda: client.list_offset("copy", -1)[2] == 2)
     controller, = cluster.controllers
