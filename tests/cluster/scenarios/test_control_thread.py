@@ -13,6 +13,7 @@ from tests.harness.client import Client, Closed
 from tests.harness.http_api import AUTHORIZER, plain_users
 from tests.harness.messages import ask
 from tests.harness.penstock import run
+from tests.harness.share_client import Member, topic_id
 
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT, WAIT_ALL = 17, 0x4206, 0x4207, 0x40000000
 NOT_LEADER_OR_FOLLOWER = 6
@@ -56,11 +57,14 @@ def ordinary_users_are_sent_away_until_the_thread_responds() -> None:
     assert is_served(alice) and node.ask("GET", "/topics", login="alice:secret")[0] == 200
     create(admin, "read", partitions=[[1, 2]])
     eventually(lambda: admin.fetch("read", 0)[0] == 0)
+    partition = (topic_id(admin, "read"), 0)
     with stopped_control_thread():
         eventually(lambda: node.send("/health/ready").read().startswith(b"behind"), 60)
         eventually(lambda: not is_served(alice) and " control.behind " in node.text() and broker_ids() == {2})
         assert not is_served(log_in("alice")) and node.ask("GET", "/topics", login="alice:secret")[0] == 503
         assert admin.fetch("read", 0)[0] == NOT_LEADER_OR_FOLLOWER
+        worker = Member(log_in("admin"), "workers", [partition])
+        assert (worker.fetch(), worker.errors) == ([], {partition: NOT_LEADER_OR_FOLLOWER}), worker.response
         assert is_served(admin) and node.send("/health/ready").status == 503
     eventually(lambda: node.send("/health/ready").status == 200 and broker_ids() == {1, 2} and " control.responds " in node.text())
     assert is_served(log_in("alice"))
@@ -84,7 +88,9 @@ def links_pause_while_no_controller_is_heard() -> None:
 
 
 if __name__ == "__main__":
-    with Cluster() as cluster:
+    cluster = Cluster()
+    cluster.features[0] = "share.version=1"
+    with cluster:
         node = cluster.add(1, [
             "penstock.http.listener=http://127.0.0.1:0", "penstock.http.auth.listener=USERS", *plain_users("USERS", "alice", "admin"),
             "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT",

@@ -2,7 +2,6 @@
  * more records, and the response refers to slices of the segment files. */
 #include "broker/core/api/data/fetch_session.h"
 #include "broker/core/api/data/response_slice.h"
-#include "broker/core/metadata/quorum_state.h"
 #include "broker/core/options/options.h"
 #include "broker/core/partition/partition_log.h"
 #include "broker/core/partition/partition_reader.h"
@@ -126,17 +125,13 @@ static enum kafka_error note_replica(struct fetch_part *part)
     return part->noted_error;
 }
 
-/* A broker whose control thread is behind has asked to be fenced, and will not learn who leads now. Empty
- * responses would keep its consumers from asking.
- *
- * Consumers whose version supports preferred read replicas may fetch from followers. */
+/* Consumers whose version supports preferred read replicas may fetch from followers. */
 static enum kafka_error check_role(const struct fetch_part *part)
 {
-    const struct api_env *env = part->fetch->call->env;
     enum kafka_error error = partition_check_leader(part->reader_part.partition, part->want->leader_epoch);
     struct follow_position position;
 
-    if (part->fetch->replica_id < 0 && in_cluster(env->peers) && quorum_is_behind(env->metadata))
+    if (part->fetch->replica_id < 0 && leaders_may_be_stale(part->fetch->call->env))
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     if (error != KAFKA_NOT_LEADER_OR_FOLLOWER || part->fetch->replica_id >= 0 ||
         part->fetch->call->version < VERSION_OF_REPLICA_CHOICE ||
