@@ -367,14 +367,6 @@ struct local_election {
     bool unclean;
 };
 
-bool local_may_lead(const struct metadata_partition *p, int32_t node_id)
-{
-    if (p->isr_count > 0)
-        return metadata_ids_have(p->isr, p->isr_count, node_id);
-    return metadata_ids_have(p->eligible, p->eligible_count, node_id) ||
-           (p->replica_count == 1 && p->replicas[0] == node_id);
-}
-
 /* Makes this broker the leader of each leaderless partition that it may lead. Also begins a new leader epoch
  * wherever records may have been lost. */
 static bool elect_self_in_topic(void *arg, const struct metadata_topic *topic)
@@ -386,7 +378,7 @@ static bool elect_self_in_topic(void *arg, const struct metadata_topic *topic)
         const struct metadata_partition *p = topic->partitions[i];
         struct partition_change_record record;
         bool ours = p->leader == us && election->unclean;
-        bool vacant = p->leader == METADATA_NO_LEADER && local_may_lead(p, us);
+        bool vacant = p->leader == METADATA_NO_LEADER && metadata_may_lead(p, us);
         /* Kafka's controller logs an error for a replica that is in both the ISR and the ELR. */
         bool ends_elr = (vacant || p->leader == us) && p->eligible_count + p->last_eligible_count > 0;
         int32_t isr[] = {us};

@@ -36,9 +36,6 @@ extern const struct local_feature {
 /* Sets them if the image has no metadata.version. */
 MUST_CHECK enum pst_status local_replace_lost_features(struct image_change *change);
 
-/* Returns true if no other broker can have committed records of the partition that this node lacks. */
-bool local_may_lead(const struct metadata_partition *partition, int32_t node_id);
-
 struct local_loading {
     struct local_scan *scan;
     int64_t now_ms;

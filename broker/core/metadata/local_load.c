@@ -196,44 +196,6 @@ bool local_start_accepts_loss(const struct local_scan *scan, const struct metada
     return scan->is_shortened && local_credential_count(image) == 0;
 }
 
-struct leader_check {
-    int32_t node_id;
-    bool needs_other_broker;
-};
-
-static bool may_lead_topic(void *arg, const struct metadata_topic *topic)
-{
-    struct leader_check *check = arg;
-
-    for (int32_t i = 0; i < topic->partition_count; i++)
-        check->needs_other_broker |= !local_may_lead(topic->partitions[i], check->node_id);
-    return !check->needs_other_broker;
-}
-
-/* Kafka's controller may have had other brokers, none of which can join a standalone broker. One that is not
- * fenced would count as a live replica for good. And whatever this node acknowledged for another broker's
- * partitions would be truncated on the way back to Kafka. */
-static enum pst_status check_take_over(const struct metadata_image *image, int32_t node_id, char *reason)
-{
-    struct leader_check check = {.node_id = node_id};
-
-    metadata_topic_each(image, may_lead_topic, &check);
-    for (unsigned i = 0; i < metadata_broker_count(image); i++) {
-        const struct metadata_broker *broker = metadata_broker_at(image, i);
-
-        check.needs_other_broker |= broker->id != node_id && !broker->fenced;
-    }
-    if (!check.needs_other_broker)
-        return PST_OK;
-    snprintf(
-        reason, METADATA_REASON_MAX,
-        "this Kafka had another broker, which was still running or has the newest records of a partition. "
-        "Start Kafka again with all its brokers, and move every partition to node %d, also the internal "
-        "ones. Then stop the other brokers, and this node last",
-        node_id);
-    return PST_INVALID;
-}
-
 static enum pst_status load_for_start(struct local_metadata *local, struct local_loading *loading,
                                       bool may_write)
 {
@@ -313,8 +275,6 @@ static enum pst_status open_local(const struct metadata_settings *settings, bool
     if (status != PST_OK)
         return status;
     status = load_for_start(local, &loading, may_write);
-    if (status == PST_OK && may_write && !scan.sources[LOCAL_COPY].exists) /* Kafka writes no second copy */
-        status = check_take_over(local->md.image, settings->node_id, reason);
     if (status == PST_OK && may_write)
         status = begin_local_writes(local, &loading);
     local_scan_free(&scan);

@@ -68,6 +68,15 @@ static inline bool metadata_ids_have(const int32_t *ids, int32_t count, int32_t 
     return false;
 }
 
+/* Returns true if no other broker can have committed records of the partition that this one lacks. */
+static inline bool metadata_may_lead(const struct metadata_partition *p, int32_t broker_id)
+{
+    if (p->isr_count > 0)
+        return metadata_ids_have(p->isr, p->isr_count, broker_id);
+    return metadata_ids_have(p->eligible, p->eligible_count, broker_id) ||
+           (p->replica_count == 1 && p->replicas[0] == broker_id);
+}
+
 /* Returns the directory id of the broker's replica, or the zero id if the metadata has none. */
 static inline struct uuid metadata_replica_directory(const struct metadata_partition *partition,
                                                      int32_t broker_id)
