@@ -9,7 +9,7 @@ from tests.mutants.operators import find_mutants
 
 # The area "acl" also has the mutants in request handlers that change one of these calls.
 HANDLERS = "broker/core/api"
-ACL_CALL = re.compile(r"\b(call_may|call_authorize\w*|call_sort_topics|may_see_group_members|acls_lock_out|acls_may_be_stale)\(")
+ACL_CALL = re.compile(r"\b(call_may|call_authorize\w*|call_sort_topics|may_see_group_members|must_send_clients_away|acls_may_be_stale)\(")
 # These need root or a network namespace, or measure time or memory under load.
 LEFT_OUT = """test_charged_work test_crash_metadata test_full_disk test_kill test_many_headers test_many_links test_mapped_bounds test_mapped_file_systems
     test_memory_limit test_open_files test_settings_room test_stall test_stalled_disk test_turns test_power_loss test_s3 test_s3_credentials""".split()

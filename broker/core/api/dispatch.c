@@ -389,8 +389,8 @@ static enum frame_verdict on_frame(struct conn *conn, uint8_t *frame, size_t len
         return refuse_frame(conn, session->open ? "the SASL session has expired" : "not authenticated",
                             header.api_key, header.api_version);
 
-    /* Clients retry after a closed connection, but give up after an authorization error. */
-    if (session->open && acls_lock_out(session->env, session->principal))
+    /* After an error code, many clients would ask this broker again who leads. */
+    if (must_send_clients_away(session->env))
         return FRAME_CLOSE;
 
     call = call_new(session, row);

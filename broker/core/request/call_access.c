@@ -3,6 +3,7 @@
 #include "broker/core/metadata/metadata.h"
 #include "broker/core/metadata/quorum_state.h"
 #include "broker/core/partition/partition_table.h"
+#include "broker/core/peers/in_cluster.h"
 #include "broker/core/security/audit.h"
 #include "common/bug.h"
 #include "protocol/error_codes.h"
@@ -152,8 +153,7 @@ bool acls_may_be_stale(const struct api_env *api)
     return api->authorizer != NULL && quorum_may_be_stale(api->metadata);
 }
 
-bool acls_lock_out(const struct api_env *api, const struct principal *principal)
+bool must_send_clients_away(const struct api_env *api)
 {
-    return api->authorizer != NULL && quorum_is_behind(api->metadata) &&
-           !authorize(api->authorizer, principal, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
+    return in_cluster(api->peers) && quorum_is_behind(api->metadata);
 }

@@ -32,8 +32,9 @@ int32_t call_sort_topics(const struct call *call, enum acl_operation operation, 
  * behind. It may have missed a change of the ACLs. It must then not use its own permissions at other brokers
  * on behalf of a user. */
 bool acls_may_be_stale(const struct api_env *api);
-/* Returns true if the user must go to another broker, because the control thread of this one is behind. That
- * spares super users and the nodes, which have ClusterAction. Any thread. */
-bool acls_lock_out(const struct api_env *api, const struct principal *principal);
+/* Returns true if the control thread of this member of a cluster is behind. The broker has then asked to be
+ * fenced, and learns neither of new leaders nor of withdrawn permissions. It would give outdated offsets and
+ * leaders, and acknowledge records that it truncates later. */
+bool must_send_clients_away(const struct api_env *api);
 
 #endif

@@ -1,8 +1,5 @@
 #include "broker/core/request/leader_hints.h"
 
-#include "broker/core/metadata/quorum_state.h"
-#include "broker/core/peers/in_cluster.h"
-
 static void add_leader_node(struct leader_hints *hints, int32_t id)
 {
     const struct metadata_broker *broker = metadata_broker_find(hints->image, id);
@@ -57,9 +54,4 @@ void leader_hints_find_by_id(struct leader_hints *hints, const struct uuid *topi
         hold_hints_image(hints) ? metadata_topic_find_by_id(hints->image, topic_id) : NULL;
 
     hint_at_leader(hints, found, partition, ret_id, ret_epoch);
-}
-
-bool leaders_may_be_stale(const struct api_env *api)
-{
-    return in_cluster(api->peers) && quorum_is_behind(api->metadata);
 }

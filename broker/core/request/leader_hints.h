@@ -28,8 +28,4 @@ void leader_hints_find(struct leader_hints *hints, struct str topic, int32_t par
 void leader_hints_find_by_id(struct leader_hints *hints, const struct uuid *topic_id, int32_t partition,
                              int32_t *ret_id, int32_t *ret_epoch);
 
-/* Returns true if the control thread is behind. The broker has then asked to be fenced, and will not learn
- * who leads now. Its consumers need NOT_LEADER_OR_FOLLOWER, because empty responses would keep them here. */
-bool leaders_may_be_stale(const struct api_env *api);
-
 #endif

@@ -211,12 +211,12 @@ static bool check_parameters(struct http_call *call)
 }
 
 /* Monitoring must work while the broker is behind. */
-static bool trusts_acls(struct http_call *call)
+static bool trusts_metadata(struct http_call *call)
 {
-    if (call->route->audience == HTTP_FOR_SCRAPERS || !acls_lock_out(call->admin->api, call->principal))
+    if (call->route->audience == HTTP_FOR_SCRAPERS || !must_send_clients_away(call->admin->api))
         return true;
     http_header(call, "Retry-After", "5");
-    http_problem(call, 503, NULL, NULL, "this broker's ACLs may be out of date; use another broker");
+    http_problem(call, 503, NULL, NULL, "this broker's metadata may be out of date; use another broker");
     return false;
 }
 
@@ -277,7 +277,7 @@ static void run_logged_in(struct worker_job *job)
     struct http_exchange *exchange = CONTAINER_OF(job, struct http_exchange, job);
     struct http_call *call = &exchange->call;
 
-    if (trusts_acls(call) && may_run(call) && check_parameters(call) && http_quota_begin(call))
+    if (trusts_metadata(call) && may_run(call) && check_parameters(call) && http_quota_begin(call))
         run_in_slot(exchange);
 }
 
@@ -315,7 +315,7 @@ static void run_handler(struct worker_job *job)
 
 bool http_admit_again(struct http_call *call)
 {
-    return http_login_again(call) && trusts_acls(call) && may_run(call) && http_quota_begin(call);
+    return http_login_again(call) && trusts_metadata(call) && may_run(call) && http_quota_begin(call);
 }
 
 /* The first step of a queue's handler never blocks. For a small request, it costs less than waking

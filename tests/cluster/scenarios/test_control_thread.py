@@ -1,9 +1,11 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""A broker whose control thread hangs says so, gives up its leaderships, and stops serving users whose ACLs it cannot know."""
+"""A broker whose control thread hangs says so, gives up its leaderships, and sends its clients to the new leaders."""
 import contextlib
 import ctypes
 import os
 import signal
+import subprocess
+from pathlib import Path
 
 from tests.cluster.nodes import Cluster, eventually
 from tests.harness import teams
@@ -12,11 +14,9 @@ from tests.harness.batches import batch
 from tests.harness.client import Client, Closed
 from tests.harness.http_api import AUTHORIZER, plain_users
 from tests.harness.messages import ask
-from tests.harness.penstock import run
-from tests.harness.share_client import Member, topic_id
+from tests.harness.penstock import BUILD, TMP, run
 
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT, WAIT_ALL = 17, 0x4206, 0x4207, 0x40000000
-NOT_LEADER_OR_FOLLOWER = 6
 libc = ctypes.CDLL(None, use_errno=True)
 
 
@@ -36,6 +36,19 @@ def stopped_control_thread():
         trace(PTRACE_DETACH, thread)
 
 
+@contextlib.contextmanager
+def consumer_at_node():
+    """Yields the file of its output, once that has the first record."""
+    output = Path(TMP, "consumed")
+    command = [BUILD + "/penstock", "consume", "read", "-o", "beginning", "-b", "127.0.0.1:%d" % node.port]
+    with output.open("w") as file, subprocess.Popen(command, stdout=file) as consumer:
+        try:
+            eventually(output.read_text)
+            yield output
+        finally:
+            consumer.kill()
+
+
 def log_in(user: str) -> Client:
     return teams.log_in(node.port_of("USERS"), user)
 
@@ -51,21 +64,21 @@ def broker_ids() -> set[int]:
     return {broker["nodeId"] for broker in ask(other.client(), "Metadata", 9, {"topics": []})["brokers"]}
 
 
-def ordinary_users_are_sent_away_until_the_thread_responds() -> None:
+def clients_are_sent_away_until_the_thread_responds() -> None:
     eventually(lambda: node.send("/health/ready").status == 200 and broker_ids() == {1, 2})
     alice, admin = log_in("alice"), log_in("admin")
     assert is_served(alice) and node.ask("GET", "/topics", login="alice:secret")[0] == 200
     create(admin, "read", partitions=[[1, 2]])
     eventually(lambda: admin.fetch("read", 0)[0] == 0)
-    partition = (topic_id(admin, "read"), 0)
-    with stopped_control_thread():
+    assert admin.produce("read", batch([b"early"]))[0] == 0
+    with consumer_at_node() as output, stopped_control_thread():
         eventually(lambda: node.send("/health/ready").read().startswith(b"behind"), 60)
         eventually(lambda: not is_served(alice) and " control.behind " in node.text() and broker_ids() == {2})
-        assert not is_served(log_in("alice")) and node.ask("GET", "/topics", login="alice:secret")[0] == 503
-        assert admin.fetch("read", 0)[0] == NOT_LEADER_OR_FOLLOWER
-        worker = Member(log_in("admin"), "workers", [partition])
-        assert (worker.fetch(), worker.errors) == ([], {partition: NOT_LEADER_OR_FOLLOWER}), worker.response
-        assert is_served(admin) and node.send("/health/ready").status == 503
+        assert not is_served(admin) and not is_served(node.client())
+        assert [node.ask("GET", "/topics", login=user + ":secret")[0] for user in ("alice", "admin")] == [503, 503]
+        assert [node.send(path).status for path in ("/health/ready", "/health/live")] == [503, 200]
+        eventually(lambda: other.client().produce("read", batch([b"late"]))[0] == 0)
+        eventually(lambda: output.read_text() == "early\nlate\n", 60)
     eventually(lambda: node.send("/health/ready").status == 200 and broker_ids() == {1, 2} and " control.responds " in node.text())
     assert is_served(log_in("alice"))
 
@@ -88,9 +101,7 @@ def links_pause_while_no_controller_is_heard() -> None:
 
 
 if __name__ == "__main__":
-    cluster = Cluster()
-    cluster.features[0] = "share.version=1"
-    with cluster:
+    with Cluster() as cluster:
         node = cluster.add(1, [
             "penstock.http.listener=http://127.0.0.1:0", "penstock.http.auth.listener=USERS", *plain_users("USERS", "alice", "admin"),
             "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT",
@@ -98,4 +109,4 @@ if __name__ == "__main__":
         node.settings.append("listeners=PLAINTEXT://127.0.0.1:%d,USERS://127.0.0.1:%d" % (node.fixed_port, node.inner_port))
         node.start()
         other = cluster.add(2).start()
-        run(ordinary_users_are_sent_away_until_the_thread_responds, links_pause_while_no_controller_is_heard)
+        run(clients_are_sent_away_until_the_thread_responds, links_pause_while_no_controller_is_heard)

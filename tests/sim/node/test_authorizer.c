@@ -144,28 +144,18 @@ static void an_explanation_outlives_its_rules(void **state)
 
 static void a_broker_that_may_have_missed_a_change_does_not_rely_on_its_acls(void **state)
 {
-    struct acl on_cluster = {.resource = ACL_CLUSTER,
-                             .pattern = ACL_LITERAL,
-                             .operation = ACL_CLUSTER_ACTION,
-                             .permission = ACL_ALLOW,
-                             .name = ACL_CLUSTER_NAME,
-                             .principal = STR_LITERAL("User:alice"),
-                             .host = STR_LITERAL("*")};
     struct api_env api = {.authorizer = &authorizer->base};
 
     (void)state;
-    node_set_acl(1, &on_cluster);
     node.silence_ms = STALE_ACLS_MS;
     assert_false(acls_may_be_stale(&api));
     node.silence_ms++;
     assert_true(acls_may_be_stale(&api));
-    assert_false(acls_lock_out(&api, &principal_anonymous));
     node.silence_ms = 0;
     node.is_behind = true;
-    assert_true(acls_may_be_stale(&api) && acls_lock_out(&api, &principal_anonymous));
-    assert_false(acls_lock_out(&api, alice));
+    assert_true(acls_may_be_stale(&api));
     api.authorizer = NULL;
-    assert_false(acls_may_be_stale(&api) || acls_lock_out(&api, &principal_anonymous));
+    assert_false(acls_may_be_stale(&api));
 }
 
 static void only_well_formed_hosts_are_subnets(void **state)

@@ -131,8 +131,6 @@ static enum kafka_error check_role(const struct fetch_part *part)
     enum kafka_error error = partition_check_leader(part->reader_part.partition, part->want->leader_epoch);
     struct follow_position position;
 
-    if (part->fetch->replica_id < 0 && leaders_may_be_stale(part->fetch->call->env))
-        return KAFKA_NOT_LEADER_OR_FOLLOWER;
     if (error != KAFKA_NOT_LEADER_OR_FOLLOWER || part->fetch->replica_id >= 0 ||
         part->fetch->call->version < VERSION_OF_REPLICA_CHOICE ||
         !partition_follow_position(part->reader_part.partition, &position))

@@ -203,13 +203,8 @@ static void share_call_done(struct share_request *request)
 static enum kafka_error find_share_source(struct share_request *request, const struct partition_key *key,
                                           struct partition **ret)
 {
-    struct call *call = CONTAINER_OF(request, struct share_call, request)->call;
-    enum kafka_error error = call_partition_by_id(call, ACL_READ, &key->topic_id, key->index, ret);
-
-    if (error != KAFKA_NONE || !leaders_may_be_stale(call->env))
-        return error;
-    partition_unref(*ret);
-    return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    return call_partition_by_id(CONTAINER_OF(request, struct share_call, request)->call, ACL_READ,
+                                &key->topic_id, key->index, ret);
 }
 
 static enum kafka_error check_share_call(struct call *call, struct str group_id, struct str member_id,

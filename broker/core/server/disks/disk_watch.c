@@ -130,7 +130,7 @@ static void log_control_thread(struct disk_watch *watch)
     if (is_behind)
         LOG_ERROR("control.behind",
                   "reason=\"the control thread applies no metadata\" effect=\"the broker is not ready; in a "
-                  "cluster it asks to be fenced, and with an authorizer it serves no ordinary user\" "
+                  "cluster it asks to be fenced, and serves no client\" "
                   "help=\"check the disks, and restart the broker if this lasts\"");
     else
         LOG_INFO("control.responds", "effect=\"the broker applies metadata again\"");
