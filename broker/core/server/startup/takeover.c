@@ -71,9 +71,9 @@ static const char *obstacle_in_image(const struct metadata_image *image, int32_t
                "Upgrade Kafka to 3.5 or later first, or mirror its topics: see penstock mirror --help";
     if (needs_other_broker(image, node_id))
         return "belongs to a Kafka with another broker, which was still running or has the newest records of "
-               "a partition. Nothing was changed. Start Kafka again with all its brokers, and move every "
-               "partition to this node, also the internal ones. Then stop the other brokers, and this node "
-               "last";
+               "a partition. Nothing was changed. Start Kafka again with all its brokers, set "
+               "min.insync.replicas to 1, and move every partition to this node, also the internal ones. "
+               "Then stop the other brokers, and this node last";
     return NULL;
 }
 
