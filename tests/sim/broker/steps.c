@@ -109,8 +109,10 @@ void history_draw(uint64_t seed, const char *names, struct history *ret)
     }
     if (total == 0)
         errx(2, "\"%s\" names no kind of step", names);
-    *ret = (struct history){.seed = seed, .count = HISTORY_STEPS};
-    for (unsigned i = 0; i < HISTORY_STEPS; i++) {
+    /* The named steps may all begin a segment. The crash disk keeps each file open, and a whole history of
+     * them would need more descriptors than a login shell allows. */
+    *ret = (struct history){.seed = seed, .count = names != NULL ? HISTORY_STEPS / 4 : HISTORY_STEPS};
+    for (unsigned i = 0; i < ret->count; i++) {
         struct step *step = &ret->steps[i];
 
         if (dice_hit(&dice, 4))

@@ -100,14 +100,15 @@ static void read_command(int argc, char **argv)
 static void keep_listed_steps(struct history *history)
 {
     char *list = strdup(command.steps), *rest = NULL;
+    unsigned drawn = history->count;
     uint64_t lowest = 0;
 
     history->count = 0;
     for (char *word = strtok_r(list, ",", &rest); word != NULL; word = strtok_r(NULL, ",", &rest)) {
         uint64_t number = number_of(word);
 
-        if (number < lowest || number >= HISTORY_STEPS)
-            errx(2, "--steps takes rising numbers below %d", HISTORY_STEPS);
+        if (number < lowest || number >= drawn)
+            errx(2, "--steps takes rising numbers below %u", drawn);
         history->steps[history->count++] = history->steps[number];
         lowest = number + 1;
     }
