@@ -876,6 +876,7 @@ def describe_log_dirs(k):
                           ("no topics", [])):
         for v in k.versions("DescribeLogDirs"):
             response = k.call("DescribeLogDirs", v, {"topics": topics})
+            response.pop("hint", None)  # Penstock's advice about slow syncs depends on the load of the machine's disk
             for result in response["results"]:
                 result["logDir"] = "<dir>"
                 for part in ("totalBytes", "usableBytes"):
