@@ -72,7 +72,7 @@ def the_nodes_move_while_a_client_keeps_its_login():
     pods = [launch(objects, index) for index in range(3)]
     for pod in pods:
         pod.wait_until_ready()
-    wait_for(lambda: pods[0].admin("topics create orders" + login, check=False).returncode == 0, "the user", START_SECONDS)
+    wait_for(lambda: pods[0].admin("topics create orders --if-not-exists" + login, check=False).returncode == 0, "the user", START_SECONDS)
     assert responds(9093, "employee") and responds(9094, "employee")
     sent = []
     for step in 1, 2, 3:
