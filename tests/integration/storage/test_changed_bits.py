@@ -243,6 +243,7 @@ def write_directory(broker):
     broker.saves("log-start-offset-checkpoint", "events 0 2")
     broker.saves("replication-offset-checkpoint", "events 0 19")
     broker.saves("recovery-point-offset-checkpoint", "events 0 1")
+    broker.saves("recovery-point-offset-checkpoint", "_schemas 0 2")  # in a copy, a bad batch above that point rightly ends the log
     broker.saves("scrub-offset-checkpoint", "0\n")
     wait_for(Path(broker.dir, "penstock-bucket").exists, "the first round")
     broker.kill()
