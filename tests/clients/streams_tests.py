@@ -17,7 +17,7 @@ TOGETHER = 3  # the tests wait for most of their time
 # README.md gives the reasons.
 CANNOT_RUN = {"KafkaStreamsTelemetryIntegrationTest"}
 # JUnit's report of the one case that fails in the same way on Apache Kafka 4.4.0. README.md gives the reason.
-FAILS_ON_KAFKA_TOO = re.compile(r"^Failures \(1\):\n.*:RestoreIntegrationTest:shouldRecycleStateFromStandby\w+\(boolean\):\[1\] useNewProtocol=true\n"
+FAILS_ON_KAFKA_TOO = re.compile(r"^Failures \(1\):\n.*:RestoreIntegrationTest:shouldRecycleStateFromStandby\w+\(boolean\):\[1\] useNewProtocol = true\n"
                                 r".*\n.*AssertionError: \nExpected: <3>\n +but: was <2>$", re.M)
 # The cases of this class use both protocols, and have no parameter for that.
 CHANGES_PROTOCOL = "RebalanceProtocolMigrationIntegrationTest"
