@@ -14,6 +14,7 @@
 
 #include <fcntl.h>
 #include <ftw.h>
+#include <limits.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -222,11 +223,71 @@ static void nor_does_one_with_a_journal(void **state)
     crash_disk_repeat(simulate, CRASHES_DEFAULT / 2);
 }
 
+/* Leaves a closed log with one batch, and returns the size of its segment, whose path is `segment`. */
+static off_t store_one_batch(struct log_fixture *fixture, char segment[PATH_MAX])
+{
+    struct stat info;
+
+    log_fixture_init(fixture);
+    log_fixture_open(fixture, false, 0);
+    log_fixture_append(fixture, &(struct batch_spec){.count = 1, .timestamp_ms = FIXTURE_NOW_MS});
+    log_fixture_close(fixture);
+    snprintf(segment, PATH_MAX, "%s/%020d.log", fixture->path, 0);
+    assert_int_equal(stat(segment, &info), 0);
+    return info.st_size;
+}
+
+/* Returns the size that the segment has after a power cut. */
+static off_t synced_size(const struct log_fixture *fixture, const char *segment)
+{
+    struct dice dice = dice_of(1);
+    char image[300], copy[PATH_MAX];
+    struct stat info;
+
+    snprintf(image, sizeof image, "%s.image", fixture->root);
+    snprintf(copy, sizeof copy, "%s%s", image, segment + strlen(fixture->root));
+    crash_disk_image(image, CRASH_KEEPS_NAMES, &dice);
+    assert_int_equal(stat(copy, &info), 0);
+    return info.st_size;
+}
+
+static void ignore_step(void *arg)
+{
+    (void)arg;
+}
+
+/* After a clean stop, a start reports zeros after the last batch as damage. */
+static void zeros_that_a_recovery_has_removed_stay_away_after_a_stop(void **state)
+{
+    (void)state;
+    for (int was_killed = 0; was_killed <= 1; was_killed++) {
+        struct log_fixture fixture;
+        char segment[PATH_MAX];
+        off_t size_bytes = store_one_batch(&fixture, segment);
+
+        assert_int_equal(truncate(segment, 65536), 0);
+        fixture.env.files = &crash_files;
+        crash_disk_begin(fixture.root, ignore_step, NULL);
+        if (was_killed) { /* after an earlier recovery had truncated the file */
+            int fd = crash_files.open(segment, O_RDWR, 0);
+
+            assert_int_equal(crash_files.ftruncate(fd, size_bytes), 0);
+            crash_files.close(fd);
+        }
+        log_fixture_open(&fixture, false, 1);
+        log_fixture_close(&fixture);
+        assert_int_equal(synced_size(&fixture, segment), size_bytes);
+        crash_disk_end();
+        log_fixture_free(&fixture);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_stop_that_is_interrupted_loses_nothing),
         cmocka_unit_test(nor_does_one_with_a_journal),
+        cmocka_unit_test(zeros_that_a_recovery_has_removed_stay_away_after_a_stop),
     };
 
     char *memory = crash_disk_in_memory();

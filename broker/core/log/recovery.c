@@ -187,8 +187,8 @@ static enum pst_status scan_batch(struct scan *scan, bool verify)
 }
 
 /* Truncates the segment to its valid part, before any append or read. The truncation is synced, or a power
- * loss could bring back old bytes after new ones. A tail of zeros is not synced: zeros are harmless if
- * they return, and syncing a busy log's recent writes is slow. */
+ * loss could bring back old bytes after new ones. For a tail of zeros that waits until the seal or the
+ * stop: the next recovery would remove them again, and syncing a busy log's recent writes is slow. */
 static enum pst_status truncate_segment_tail(struct log *log, struct segment *segment, int64_t position)
 {
     bool durably = !segment_ends_in_zeros(segment, position);
@@ -650,6 +650,8 @@ static enum pst_status verify_tail(struct scan *scan, unsigned first)
         if (status == PST_OK && segment->sealed)
             status = finish_seal(log, segment, log->segments[i + 1]->base_offset);
     }
+    /* Even if the file had no tail, a killed process may have truncated it without a sync. */
+    atomic_store(&log_active(log)->trim_unsynced, true);
     return status;
 }
 
