@@ -3,6 +3,7 @@
 import contextlib
 import ctypes
 import os
+import re
 import signal
 import subprocess
 from pathlib import Path
@@ -24,9 +25,28 @@ def trace(request: int, thread: int) -> None:
     assert libc.ptrace(request, thread, None, None) == 0, os.strerror(ctypes.get_errno())
 
 
+def control_thread() -> int:
+    thread, = (number for number, name in node.thread_names().items() if name == "control-0")
+    return thread
+
+
+def control_thread_waits() -> int:
+    return int(re.search(r"^voluntary_ctxt_switches:\s*(\d+)", Path(f"/proc/{control_thread()}/status").read_text(), re.MULTILINE)[1])
+
+
+@contextlib.contextmanager
+def stopped_controller():
+    controller, = cluster.controllers
+    controller.signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        controller.signal(signal.SIGCONT)
+
+
 @contextlib.contextmanager
 def stopped_control_thread():
-    thread, = (number for number, name in node.thread_names().items() if name == "control-0")
+    thread = control_thread()
     trace(PTRACE_SEIZE, thread)
     trace(PTRACE_INTERRUPT, thread)
     os.waitpid(thread, WAIT_ALL)
@@ -83,20 +103,27 @@ def clients_are_sent_away_until_the_thread_responds() -> None:
     assert is_served(log_in("alice"))
 
 
+def clients_stay_away_until_the_new_leaders_are_known() -> None:
+    with stopped_controller():
+        with stopped_control_thread():
+            eventually(lambda: not is_served(node.client()), 60)
+        waits = control_thread_waits()
+        eventually(lambda: control_thread_waits() > waits + 20, 60)  # it has answered several pings
+        assert not is_served(node.client())
+    eventually(lambda: node.send("/health/ready").status == 200 and broker_ids() == {1, 2}, 60)
+    assert is_served(node.client())
+
+
 def links_pause_while_no_controller_is_heard() -> None:
     client = node.client()
     for name, settings in ("source", {}), ("copy", {"penstock.copy.of": "source"}):
         create(client, name, settings, [[1]])
         eventually(lambda name=name: client.produce("source", batch([name.encode()]))[0] == 0)
     eventually(lambda: client.list_offset("copy", -1)[2] == 2)
-    controller, = cluster.controllers
-    controller.signal(signal.SIGSTOP)
-    try:
+    with stopped_controller():
         eventually(lambda: "ACLs may be out of date" in str(node.get("/topics/copy", login="admin:secret")["copy"]), 60)
         assert client.produce("source", batch([b"later"]))[0] == 0
         assert not client.fetch("copy", 2, max_wait=500)[2]
-    finally:
-        controller.signal(signal.SIGCONT)
     eventually(lambda: client.list_offset("copy", -1)[2] == 3, 60)
 
 
@@ -109,4 +136,5 @@ if __name__ == "__main__":
         node.settings.append("listeners=PLAINTEXT://127.0.0.1:%d,USERS://127.0.0.1:%d" % (node.fixed_port, node.inner_port))
         node.start()
         other = cluster.add(2).start()
-        run(clients_are_sent_away_until_the_thread_responds, links_pause_while_no_controller_is_heard)
+        run(clients_are_sent_away_until_the_thread_responds, clients_stay_away_until_the_new_leaders_are_known,
+            links_pause_while_no_controller_is_heard)

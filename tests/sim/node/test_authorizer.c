@@ -158,6 +158,19 @@ static void a_broker_that_may_have_missed_a_change_does_not_rely_on_its_acls(voi
     assert_false(acls_may_be_stale(&api));
 }
 
+static void a_member_that_is_behind_sends_its_clients_away(void **state)
+{
+    struct api_env api = {.peers = (struct peers *)&node};
+
+    (void)state;
+    node.silence_ms = STALE_ACLS_MS + 1; /* the loss of the controllers must not stop all brokers */
+    assert_false(must_send_clients_away(&api));
+    node.is_behind = true;
+    assert_true(must_send_clients_away(&api));
+    api.peers = NULL;
+    assert_false(must_send_clients_away(&api));
+}
+
 static void only_well_formed_hosts_are_subnets(void **state)
 {
     static const char *const malformed[] = {"",
@@ -252,6 +265,7 @@ int main(void)
         TEST(a_broker_without_memory_for_its_authorizer_does_not_start),
         TEST(an_explanation_outlives_its_rules),
         TEST(a_broker_that_may_have_missed_a_change_does_not_rely_on_its_acls),
+        TEST(a_member_that_is_behind_sends_its_clients_away),
         TEST(only_well_formed_hosts_are_subnets),
         TEST(replaced_rules_are_freed),
         TEST(a_broker_with_stale_acls_leaves_an_unclean_election_to_the_controller),

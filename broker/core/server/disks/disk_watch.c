@@ -51,6 +51,7 @@ struct disk_watch {
     struct worker_job control_ping;
     unsigned pings; /* control thread */
     _Atomic bool is_control_pinged;
+    _Atomic bool awaits_own_fence; /* the control thread was behind, and still knows its old leaderships */
     _Atomic clockid_t control_cpu_clock; /* set by the first ping */
     int64_t control_cpu_ns;
     int64_t control_silent_ms; /* since the ping was sent */
@@ -208,6 +209,17 @@ static void run_rescue(struct worker_job *job)
 
 /* ---- on the watch's thread ---- */
 
+/* Runs on the control thread, so the partitions have followed the image. */
+static bool has_applied_own_fence(const struct api_env *api)
+{
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+    const struct metadata_broker *self = metadata_broker_find(image, api->node_id);
+    bool is_fenced = self == NULL || self->fenced;
+
+    metadata_release(image);
+    return is_fenced;
+}
+
 static void answer_control_ping(struct worker_job *job)
 {
     struct disk_watch *watch = CONTAINER_OF(job, struct disk_watch, control_ping);
@@ -217,6 +229,8 @@ static void answer_control_ping(struct worker_job *job)
         watch->control_cpu_clock = cpu_clock;
     if (watch->pings++ % METADATA_WATCH_PINGS == 0 && !watch->settings.api->health->has_stalled_dir)
         metadata_watch(watch->settings.api->metadata);
+    if (watch->awaits_own_fence && has_applied_own_fence(watch->settings.api))
+        watch->awaits_own_fence = false;
     atomic_store(&watch->is_control_pinged, false);
 }
 
@@ -241,7 +255,9 @@ static bool has_control_run(struct disk_watch *watch)
 }
 
 /* A long job, such as the deletion of thousands of partitions, keeps the thread running, and gets more time
- * than one that hangs. Time is counted in ticks, so a pause of the whole process does not count. */
+ * than one that hangs. Time is counted in ticks, so a pause of the whole process does not count.
+ * A member that has asked to be fenced stays behind until it has applied that: other brokers may lead its
+ * partitions by now, and the thread may hang again before it learns of them. */
 static bool is_control_behind(struct disk_watch *watch)
 {
     const struct api_env *api = watch->settings.api;
@@ -252,10 +268,14 @@ static bool is_control_behind(struct disk_watch *watch)
         watch->control_idle_ms = 0;
     else
         watch->control_idle_ms += WATCH_TICK_MS;
-    if (!is_silent || api->health->state != HEALTH_SERVING)
+    if (api->health->state != HEALTH_SERVING)
         return false;
-    return api->health->is_control_behind || watch->control_idle_ms >= STALE_ACLS_MS ||
-           watch->control_silent_ms >= CONTROL_BUSY_MS;
+    if (api->health->is_control_behind)
+        return is_silent || watch->awaits_own_fence;
+    if (watch->control_idle_ms < STALE_ACLS_MS && watch->control_silent_ms < CONTROL_BUSY_MS)
+        return false;
+    watch->awaits_own_fence = in_cluster(api->peers);
+    return true;
 }
 
 /* The broker stays fenced until the stall ends, so that the leaderships move only once. */
