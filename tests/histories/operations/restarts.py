@@ -162,12 +162,13 @@ def restore_earlier(case: Case) -> None:
     replace_disk(case, "--at", time_ms)
 
 
-def damage(case: Case, topics: str = "%s|%s.*|_schemas" % ("|".join(TOPICS), QUEUE)) -> None:
+def damage(case: Case, topics: str = "%s|%s.*|_schemas" % ("|".join(TOPICS), QUEUE), spares_empty: bool = False) -> None:
     """The stopped broker loses the folders of some partitions, and the newest records of all others."""
     stop(case)
     for folder in sorted(Path(case.site.node.dir).iterdir()):
         if re.fullmatch(r"(%s)-\d+" % topics, folder.name):
-            if case.chance.random() < 0.5:
+            is_empty = not any(path.stat().st_size for path in folder.glob("*.log"))
+            if case.chance.random() < 0.5 and not (spares_empty and is_empty):
                 shutil.rmtree(folder)
             else:
                 newest = max(folder.glob("*.log"))
@@ -217,7 +218,7 @@ def recover_earlier(case: Case) -> None:
 
 
 def repair(case: Case) -> None:
-    """The broker fetches from the bucket what it has lost."""
-    damage(case)
+    """The broker fetches from the bucket what it has lost. If the bucket has no records for a missing folder, it reports the folder as a loss."""
+    damage(case, spares_empty=True)
     case.start_node()
     wait_for(lambda: all(min(leaders) > 0 for leaders in case.site.leaders().values()), "the leaders", PATIENCE_SECONDS)
