@@ -12,6 +12,7 @@
 #include "tests/sim/crash_disk.h"
 #include "tests/sim/inline_workers.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
 #include <limits.h>
@@ -282,12 +283,38 @@ static void zeros_that_a_recovery_has_removed_stay_away_after_a_stop(void **stat
     }
 }
 
+static void a_stop_removes_what_a_failed_append_has_written(void **state)
+{
+    struct log_fixture fixture;
+    char segment[PATH_MAX];
+    off_t size_bytes = store_one_batch(&fixture, segment);
+    struct batch_spec spec = {.count = 1, .value_bytes = 9000, .timestamp_ms = FIXTURE_NOW_MS};
+    uint32_t batch_bytes;
+    uint8_t *batch = batch_make(&spec, &batch_bytes);
+    struct stat info;
+
+    (void)state;
+    fixture.env.files = &failing_files;
+    log_fixture_open(&fixture, true, 1);
+    failing.pwritev_partial_bytes = 4000;
+    failing.pwritev_errno = ENOSPC;
+    (void)log_fixture_append_bytes(&fixture, batch, batch_bytes);
+    failing.pwritev_errno = 0;
+    assert_int_equal(log_offsets(fixture.log).end, 1);
+    log_fixture_close(&fixture);
+    assert_int_equal(stat(segment, &info), 0);
+    assert_int_equal(info.st_size, size_bytes);
+    free(batch);
+    log_fixture_free(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_stop_that_is_interrupted_loses_nothing),
         cmocka_unit_test(nor_does_one_with_a_journal),
         cmocka_unit_test(zeros_that_a_recovery_has_removed_stay_away_after_a_stop),
+        cmocka_unit_test(a_stop_removes_what_a_failed_append_has_written),
     };
 
     char *memory = crash_disk_in_memory();

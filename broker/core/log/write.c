@@ -109,6 +109,7 @@ enum pst_status write_to_active(struct log *log, const struct write_part *parts,
     enum pst_status status;
 
     ASSERT(log_may_finish(log, LOG_REPLICATE));
+    log->closed_end = -1; /* even a failed write may leave bytes, which the stop has to remove */
     status = at != NULL ? copy_parts(log, at, parts, count, size_bytes)
                         : write_parts(log, parts, count, size_bytes);
     atomic_store_explicit(&log->mapped, at != NULL, memory_order_relaxed);
