@@ -25,13 +25,17 @@ def trace(request: int, thread: int) -> None:
     assert libc.ptrace(request, thread, None, None) == 0, os.strerror(ctypes.get_errno())
 
 
-def control_thread() -> int:
-    thread, = (number for number, name in node.thread_names().items() if name == "control-0")
+def thread_of(pool: str) -> int:
+    thread, = (number for number, name in node.thread_names().items() if name == pool + "-0")
     return thread
 
 
-def control_thread_waits() -> int:
-    return int(re.search(r"^voluntary_ctxt_switches:\s*(\d+)", Path(f"/proc/{control_thread()}/status").read_text(), re.MULTILINE)[1])
+def await_wake_ups(thread: int, count: int) -> None:
+    def wake_ups() -> int:
+        return int(re.search(r"^voluntary_ctxt_switches:\s*(\d+)", Path(f"/proc/{thread}/status").read_text(), re.MULTILINE)[1])
+
+    before = wake_ups()
+    eventually(lambda: wake_ups() >= before + count, 60)
 
 
 @contextlib.contextmanager
@@ -46,7 +50,7 @@ def stopped_controller():
 
 @contextlib.contextmanager
 def stopped_control_thread():
-    thread = control_thread()
+    thread = thread_of("control")
     trace(PTRACE_SEIZE, thread)
     trace(PTRACE_INTERRUPT, thread)
     os.waitpid(thread, WAIT_ALL)
@@ -107,8 +111,7 @@ def clients_stay_away_until_the_new_leaders_are_known() -> None:
     with stopped_controller():
         with stopped_control_thread():
             eventually(lambda: not is_served(node.client()), 60)
-        waits = control_thread_waits()
-        eventually(lambda: control_thread_waits() > waits + 20, 60)  # it has answered several pings
+        await_wake_ups(thread_of("control"), 20)  # it has answered several pings
         assert not is_served(node.client())
     eventually(lambda: node.send("/health/ready").status == 200 and broker_ids() == {1, 2}, 60)
     assert is_served(node.client())
@@ -127,6 +130,16 @@ def links_pause_while_no_controller_is_heard() -> None:
     eventually(lambda: client.list_offset("copy", -1)[2] == 3, 60)
 
 
+def clients_stay_away_during_a_stop() -> None:
+    with stopped_control_thread():
+        eventually(lambda: not is_served(node.client()), 60)
+        node.process.terminate()
+        eventually(lambda: " daemon.stopping " in node.text())
+        await_wake_ups(thread_of("disk-watch"), 4)
+        assert not is_served(node.client())
+    assert node.process.wait(60) == 0
+
+
 if __name__ == "__main__":
     with Cluster() as cluster:
         node = cluster.add(1, [
@@ -137,4 +150,4 @@ if __name__ == "__main__":
         node.start()
         other = cluster.add(2).start()
         run(clients_are_sent_away_until_the_thread_responds, clients_stay_away_until_the_new_leaders_are_known,
-            links_pause_while_no_controller_is_heard)
+            links_pause_while_no_controller_is_heard, clients_stay_away_during_a_stop)

@@ -268,10 +268,12 @@ static bool is_control_behind(struct disk_watch *watch)
         watch->control_idle_ms = 0;
     else
         watch->control_idle_ms += WATCH_TICK_MS;
-    if (api->health->state != HEALTH_SERVING)
-        return false;
     if (api->health->is_control_behind)
         return is_silent || watch->awaits_own_fence;
+    /* A member serves clients while its stop moves the leaderships. */
+    if (api->health->state != HEALTH_SERVING &&
+        !(api->health->state == HEALTH_STOPPING && in_cluster(api->peers)))
+        return false;
     if (watch->control_idle_ms < STALE_ACLS_MS && watch->control_silent_ms < CONTROL_BUSY_MS)
         return false;
     watch->awaits_own_fence = in_cluster(api->peers);
