@@ -91,9 +91,9 @@ class Cluster:
             penstock.wait_for(lambda port=port: self.controller_responds(port), "controller at %d: %s" % (port, tail(node.log)), START_SECONDS)
         return self
 
-    def add(self, node_id: int, settings: Iterable[str] = (), login: str | None = None) -> "Broker":
+    def add(self, node_id: int, settings: Iterable[str] = (), login: str | None = None, faults: bool = False) -> "Broker":
         """Adds a Penstock broker."""
-        broker = self.brokers[node_id] = Broker(self, node_id, settings)
+        broker = self.brokers[node_id] = Broker(self, node_id, settings, faults)
         broker.login = login
         return broker
 

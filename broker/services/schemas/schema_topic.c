@@ -176,15 +176,25 @@ static enum kafka_error find_registry_owner_at(const struct api_env *api, int32_
     return response.groups[0].error_code;
 }
 
+/* The local coordinator learns of its topic later than the image does, so it cannot be asked. */
+static bool has_offsets_topic(const struct api_env *api)
+{
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+    bool exists = metadata_topic_find(image, STR_LITERAL(OFFSETS_TOPIC)) != NULL;
+
+    metadata_release(image);
+    return exists;
+}
+
 enum kafka_error schema_topic_find_owner(const struct api_env *api, struct arena *arena, bool *ret_is_owned)
 {
     struct str group = str_of(api->options->registry_other_group);
     int32_t broker_id;
 
     *ret_is_owned = false;
-    if (group.length == 0 || coordinator_partition_count(api->groups) == 0)
+    if (group.length == 0 || !has_offsets_topic(api))
         return KAFKA_NONE;
-    broker_id = coordinator_broker_of(api->metadata, "__consumer_offsets", group);
+    broker_id = coordinator_broker_of(api->metadata, OFFSETS_TOPIC, group);
     if (!in_cluster(api->peers) || broker_id == api->node_id)
         return find_registry_owner_here(api, group, ret_is_owned);
     if (broker_id == METADATA_NO_LEADER)

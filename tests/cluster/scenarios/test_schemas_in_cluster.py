@@ -94,12 +94,16 @@ def an_accepted_record_is_delivered_to_another_node() -> None:
 
 
 def every_node_sees_another_owner() -> None:
+    """Node 3 knows the topic of the groups, but is still creating its replica."""
+    cluster.brokers[3].fail("*", "/__consumer_offsets-0", "HOLD")
+    routes.create("__consumer_offsets", [[1, 2, 3]], {"cleanup.policy": "compact"}, through=1)
     other = GroupClient(cluster.brokers[eventually(lambda: routes.coordinator("schema-registry", 0), 120)].port)
     member = other.join("schema-registry", kind="sr", session=120000)[4]
     other.join("schema-registry", member, kind="sr", session=120000)
     for node in cluster.brokers.values():
         eventually(lambda node=node: node.get("/topics/__consumer_offsets"), 120)
     assert {api.offer("owned", '"int"')[0] for api in apis.values()} == {42205}
+    cluster.brokers[3].work()
     assert other.leave("schema-registry", member) == 0
 
 
@@ -147,7 +151,7 @@ with cluster:
     settings = ["penstock.http.listener=http://127.0.0.1:0", "offsets.topic.num.partitions=1", "offsets.topic.replication.factor=3",
                 "group.initial.rebalance.delay.ms=0", *ACLS, *plain_users("USERS", "admin", "alice"), "penstock.http.auth.listener=USERS",
                 "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT", "inter.broker.listener.name=PLAINTEXT"]
-    for added in [cluster.add(node_id, settings, "admin:secret") for node_id in (1, 2, 3)]:
+    for added in [cluster.add(node_id, settings, "admin:secret", faults=node_id == 3) for node_id in (1, 2, 3)]:
         added.settings.append("listeners=PLAINTEXT://127.0.0.1:%d,USERS://127.0.0.1:%d" % (added.fixed_port, added.inner_port))
     apis = {node_id: Schemas(node.start()) for node_id, node in cluster.brokers.items()}
     routes = Routes(cluster)
