@@ -149,6 +149,8 @@ def an_election_for_all_partitions_lists_those_that_got_a_leader() -> None:
     create("listed")
     kill_followers_then_leader("listed")
     start(2)
+    # Broker 4 asks only the replicas that it knows to be back, and it may learn of that later than broker 2 does.
+    eventually(lambda: 2 in [one["nodeId"] for one in routes.ask(4, "Metadata", 9, {"topics": []})["brokers"]], SECONDS)
     response = routes.ask(4, "ElectLeaders", 2, {"electionType": 1, "timeoutMs": 60000, "topicPartitions": None})
     results = {topic["topic"]: topic["partitionResult"] for topic in response["replicaElectionResults"]}
     assert [(one["partitionId"], one["errorCode"]) for one in results["listed"]] == [(0, 0)], response
