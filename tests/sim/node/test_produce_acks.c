@@ -10,6 +10,7 @@
 #include "broker/core/request/call.h"
 #include "broker/core/request/call_access.h"
 #include "broker/core/request/handlers.h"
+#include "broker/core/request/health.h"
 #include "broker/core/request/session.h"
 #include "broker/core/request/user_memory.h"
 #include "common/bug.h"
@@ -219,6 +220,23 @@ static void only_acks_all_waits_for_the_followers_and_so_does_its_retry(void **s
     assert_actions("");
     node_replicate("t", 0, 2);
     assert_actions("loop, offset 2, offset 2");
+}
+
+static void acks_1_waits_for_the_followers_during_a_stop(void **state)
+{
+    static struct health stopping = {.state = HEALTH_STOPPING};
+
+    (void)state;
+    calls.env.health = &stopping;
+    send_produce(0, "a");
+    assert_actions("loop, no response");
+    send_produce(1, "b");
+    assert_actions("");
+    node_replicate("t", 0, 2);
+    assert_actions("loop, offset 1");
+    node_partition("t", 0)->is_under_min_isr = true;
+    send_produce(1, "c");
+    assert_actions("loop, offset 2");
 }
 
 static void a_failed_sync_fails_the_request_and_closes_a_connection_without_acks(void **state)
@@ -533,6 +551,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(only_acks_all_waits_for_the_followers_and_so_does_its_retry),
+        TEST(acks_1_waits_for_the_followers_during_a_stop),
         TEST(a_failed_sync_fails_the_request_and_closes_a_connection_without_acks),
         TEST(delayed_batches_keep_their_order),
         TEST(costly_batches_are_appended_in_the_turns_of_their_user),

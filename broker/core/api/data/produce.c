@@ -21,6 +21,7 @@
 #include "broker/core/request/call.h"
 #include "broker/core/request/call_access.h"
 #include "broker/core/request/handlers.h"
+#include "broker/core/request/health.h"
 #include "broker/core/request/session.h"
 #include "broker/core/request/user_memory.h"
 #include "common/bug.h"
@@ -117,6 +118,17 @@ static bool add_pending_ack(struct produce *produce, struct partition *partition
     return true;
 }
 
+/* A broker that stops gives away its leaderships, and may learn late that they have moved. So acks=1 then
+ * waits for the followers too, if there are enough of them to commit the records. */
+static bool waits_for_followers(const struct produce *produce, const struct partition *partition)
+{
+    const struct health *health = produce->call->env->health;
+
+    return produce->acks == ACKS_ALL ||
+           (produce->acks == 1 && health != NULL && health->state == HEALTH_STOPPING &&
+            partition_check_write(partition, true) != KAFKA_NOT_ENOUGH_REPLICAS);
+}
+
 /* Fills the response of a batch after its append, and adds a pending ack if the batch is not yet as
  * durable as requested. Takes over the reference to the partition. */
 static void settle_produced(struct produce *produce, struct partition *partition,
@@ -126,8 +138,7 @@ static void settle_produced(struct produce *produce, struct partition *partition
 
     /* A request with acks=0 waits for the sync too, so that the connection's next request sees the records.
      * A checked append may ask for the sync of a batch that is readable already. */
-    wanted.replicated &= produce->acks == ACKS_ALL;
-    wanted.replicated &= !produce->must_close;
+    wanted.replicated = wanted.replicated && !produce->must_close && waits_for_followers(produce, partition);
     wanted.until_readable = !atomic_load_explicit(&partition->has_append_check, memory_order_relaxed);
     produce_set_outcome(produce->call->arena, partition, append, response);
     free(append->bad);
