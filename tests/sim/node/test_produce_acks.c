@@ -234,9 +234,6 @@ static void acks_1_waits_for_the_followers_during_a_stop(void **state)
     assert_actions("");
     node_replicate("t", 0, 2);
     assert_actions("loop, offset 1");
-    node_partition("t", 0)->is_under_min_isr = true;
-    send_produce(1, "c");
-    assert_actions("loop, offset 2");
 }
 
 static void a_failed_sync_fails_the_request_and_closes_a_connection_without_acks(void **state)

@@ -119,14 +119,13 @@ static bool add_pending_ack(struct produce *produce, struct partition *partition
 }
 
 /* A broker that stops gives away its leaderships, and may learn late that they have moved. So acks=1 then
- * waits for the followers too, if there are enough of them to commit the records. */
-static bool waits_for_followers(const struct produce *produce, const struct partition *partition)
+ * waits for the followers too. */
+static bool waits_for_followers(const struct produce *produce)
 {
     const struct health *health = produce->call->env->health;
 
     return produce->acks == ACKS_ALL ||
-           (produce->acks == 1 && health != NULL && health->state == HEALTH_STOPPING &&
-            partition_check_write(partition, true) != KAFKA_NOT_ENOUGH_REPLICAS);
+           (produce->acks == 1 && health != NULL && health->state == HEALTH_STOPPING);
 }
 
 /* Fills the response of a batch after its append, and adds a pending ack if the batch is not yet as
@@ -138,7 +137,7 @@ static void settle_produced(struct produce *produce, struct partition *partition
 
     /* A request with acks=0 waits for the sync too, so that the connection's next request sees the records.
      * A checked append may ask for the sync of a batch that is readable already. */
-    wanted.replicated = wanted.replicated && !produce->must_close && waits_for_followers(produce, partition);
+    wanted.replicated = wanted.replicated && !produce->must_close && waits_for_followers(produce);
     wanted.until_readable = !atomic_load_explicit(&partition->has_append_check, memory_order_relaxed);
     produce_set_outcome(produce->call->arena, partition, append, response);
     free(append->bad);
