@@ -219,8 +219,8 @@ NOTES, FILTER = "broker/core/share/record_notes.c", "bool passes ="
 LOSS = r"error 45|were acknowledged|was committed|doubled: |reordered: |invented: "
 CLUSTER_BUGS = {
     "Produce reads the role after the append": of_fault(
-        "move_leaders_delayed", "broker/core/api/data/produce.c", "wanted.replicated &= produce->acks == ACKS_ALL;",
-        "wanted.replicated &= produce->acks == ACKS_ALL && %s;" % HAS_FOLLOWERS, LOSS),
+        "move_leaders_delayed", "broker/core/api/data/produce.c", "&& waits_for_followers(produce);",
+        "&& waits_for_followers(produce) && %s;" % HAS_FOLLOWERS, LOSS),
     "a coordinator reads the role after the append": of_fault(
         "move_leaders_delayed", "broker/core/coordinator/slot_log.c", "ack = pending_ack_of(append);",
         "ack = pending_ack_of(append); ack.replicated &= %s;" % HAS_FOLLOWERS, LOSS + "|torn: |transaction is open"),
