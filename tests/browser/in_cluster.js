@@ -339,7 +339,7 @@ test('groups of each protocol, a reset and a skip', () =>
     await open(page, 'Back to the group');
     await figures(page, /Lag\s*1,200/);
     await open(page, 'Skip a record…');
-    await page.getByLabel('Partition').selectOption('orders:0');
+    await page.getByRole('combobox', { name: 'Partition' }).selectOption('orders:0');
     await page.getByLabel('Offset').fill('0');
     await button(page, 'Show the record').click();
     await button(page, 'Skip this record').waitFor();
@@ -432,7 +432,9 @@ test('a user with few permissions sees only those, and logs out', () =>
     await look(page, 'alice-overview');
     await visit(page, 'topics/orders');
     await status(page, '50 records');
-    assert.deepEqual(await page.getByRole('navigation', { name: 'Tabs' }).getByRole('link').allInnerTexts(), ['Records', 'Activity', 'Find', 'Partitions']);
+    const tabs = page.getByRole('navigation', { name: 'Tabs' }).getByRole('link');
+    await sees(tabs, 'Find'); // it depends on the user's permissions, which load beside the records
+    assert.deepEqual(await tabs.allInnerTexts(), ['Records', 'Activity', 'Find', 'Partitions']);
     await visit(page, 'groups/billing');
     await sees(page.getByRole('region', { name: 'Partitions' }), 'orders');
     assert.equal(await page.locator('.actions :is(a, button)').count(), 0);
