@@ -17,6 +17,7 @@ def fill(topic: str) -> None:
         assert ask(first.client(), "CreateTopics", 7, {"timeoutMs": 60000, "topics": [wanted]})["topics"][0]["errorCode"] == 0
         for node in cluster.brokers.values():
             eventually(lambda node=node, name=name: node.get("/topics/" + name)["records_at_most"] == 0, 120)
+    eventually(lambda: first.client().fetch("dlq." + topic, 0)[0] == 0, 120)  # a node lists a topic before it leads its partitions
     send(first.client(), "dlq." + topic, [dead_letter(topic, offset, job) for offset, job in enumerate(JOBS)])
 
 
