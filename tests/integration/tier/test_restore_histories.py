@@ -11,7 +11,7 @@ from tests.harness.penstock import run, wait_for
 from tests.harness.restoring import FREQUENT, BackedUpBroker, changed, flipped
 from tests.harness.tables import assert_json_has_table
 from tests.harness.teams import AUTHORIZER
-from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, LATEST, TIERED
+from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING, LATEST, TIERED
 
 HOUR_MS = 3600000
 
@@ -267,14 +267,10 @@ def test_gaps_in_the_bucket_count_as_no_dead_letters():
     broker = BackedUpBroker("counted", FREQUENT, http=True).start()
     broker.keeps_gaps = True
     broker.cli("queues", "create", "mail")
-
-    def has_uploaded_closed_segments():
-        """A restore leaves only those in the bucket."""
-        return set(broker.segment_bases("mail.dead")[:-1]) <= {int(Path(path).name.split("-")[1]) for path in broker.objects("mail.dead")}
-
     for count in 1, 2, 3:
         broker.fill("mail.dead", 1)
-        wait_for(has_uploaded_closed_segments, "the uploads", 60)
+        if count > 1:  # a restore leaves a segment in the bucket only if the broker knew of its upload when the round began
+            broker.wait_for_offset("mail.dead", EARLIEST_PENDING, broker.segment_bases("mail.dead")[-1])
         broker.wait_for_round()
         broker.come_back()
         assert count < 3 or broker.offset("mail.dead", EARLIEST_LOCAL) >= 2000000
