@@ -241,7 +241,8 @@ class Broker:
             headers.setdefault("Content-Type", "application/json")
             body = (body if isinstance(body, str) else json.dumps(body)).encode()
         response = self.send("/api/v1" + path, method, headers, login or self.login, body=body)
-        text = response.read()
+        with contextlib.closing(response.connection):
+            text = response.read()
         kind = response.headers["Content-Type"]
         assert response.status < 400 or kind == "application/problem+json", response.headers
         if kind == "application/x-ndjson":
@@ -252,7 +253,9 @@ class Broker:
         return response.status, json.loads(text.decode()) if text else None
 
     def send(self, path, method="GET", headers=(), login=None, context=None, body=None):
-        """Sends a request to any path and returns the unread response; `context` is for HTTPS."""
+        """Sends a request to any path and returns the unread response; `context` is for HTTPS.
+
+        The connection stays open until the caller closes `response.connection`, or until Python collects its garbage."""
         headers = dict(headers)
         if login:
             headers["Authorization"] = "Basic " + base64.b64encode(login.encode()).decode()
@@ -272,7 +275,8 @@ class Broker:
         return found
 
     def readiness(self):
-        with self.send("/health/ready") as response:
+        response = self.send("/health/ready")
+        with contextlib.closing(response.connection):
             return response.status, response.read().decode()
 
     # ---- faults: see tests/harness/faults ----
