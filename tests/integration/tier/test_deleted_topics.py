@@ -318,7 +318,7 @@ def test_a_folder_that_is_saved_late_hides_no_later_topic_and_undoes_no_erasure(
 
 
 def test_folders_that_are_removed_during_an_outage_never_reach_the_bucket():
-    """The steps of backup-rules.md, "Erase a topic while the store is down"."""
+    """The steps of services/backup/README.md, "Erase a topic while the store is down"."""
     def is_stored(tag):
         return any(tag in content for content in broker.bucket_files().values())
 
