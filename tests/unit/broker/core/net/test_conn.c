@@ -20,6 +20,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -442,6 +443,41 @@ static void expect_closed(int fd)
     close(fd);
 }
 
+/* Returns this process's descriptor for the other end of the client's connection. */
+static int server_side_of(int client)
+{
+    struct sockaddr_in local, peer;
+    socklen_t length = sizeof local;
+
+    assert_int_equal(getsockname(client, (struct sockaddr *)&local, &length), 0);
+    for (int fd = 3; fd < 1024; fd++) {
+        length = sizeof peer;
+        if (getpeername(fd, (struct sockaddr *)&peer, &length) == 0 && peer.sin_family == AF_INET &&
+            peer.sin_port == local.sin_port)
+            return fd;
+    }
+    return -1;
+}
+
+static int queued_bytes(int fd, int request)
+{
+    int bytes = 0;
+
+    assert_int_equal(ioctl(fd, request, &bytes), 0);
+    return bytes;
+}
+
+/* A read counts as the peer's activity, so a test waits for the loop's last one before it moves the clock. */
+static void wait_until_read(int client)
+{
+    int server = server_side_of(client);
+
+    for (int ms = 0; queued_bytes(client, TIOCOUTQ) > 0 || queued_bytes(server, FIONREAD) > 0; ms++) {
+        assert_true(ms < PATIENCE_MS);
+        poll(NULL, 0, 1);
+    }
+}
+
 static void still_serves(void)
 {
     int fd = client_connect();
@@ -677,6 +713,7 @@ static void a_stalled_peer_is_closed_while_others_wait_for_its_memory(void **sta
 
     (void)state;
     start_hog_and_starved(hog_body, starved_body, &hog, &starved);
+    wait_until_read(hog);
     manual_clock_advance_ms(&net.clock, STALL_MS + 1000);
     expect_closed(hog);
     finish_starved(starved, starved_body);
@@ -1231,22 +1268,6 @@ static void internal_connections_are_served_and_not_counted(void **state)
     poll(NULL, 0, 1100); /* the idle check runs once a second */
     send_frame(fds[1], "C", 1);
     expect_closed(fds[1]);
-}
-
-/* Returns this process's descriptor for the other end of the client's connection. */
-static int server_side_of(int client)
-{
-    struct sockaddr_in local, peer;
-    socklen_t length = sizeof local;
-
-    assert_int_equal(getsockname(client, (struct sockaddr *)&local, &length), 0);
-    for (int fd = 3; fd < 1024; fd++) {
-        length = sizeof peer;
-        if (getpeername(fd, (struct sockaddr *)&peer, &length) == 0 && peer.sin_family == AF_INET &&
-            peer.sin_port == local.sin_port)
-            return fd;
-    }
-    return -1;
 }
 
 static int option_of(int fd, int level, int option)
