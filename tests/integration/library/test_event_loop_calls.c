@@ -144,7 +144,7 @@ static struct service start(const char *setting)
     return service;
 }
 
-static void stop(struct service *service)
+static void stop_service(struct service *service)
 {
     pst_consumer_free(service->consumer);
     pst_producer_free(service->producer);
@@ -235,7 +235,7 @@ static void finish(struct service *service, unsigned count)
     copy_next(service, count);
     COLLECT(0, service, commit(service));
     expect_copies(RECORDS);
-    stop(service);
+    stop_service(service);
 }
 
 /* Starts a commit of two records, which gets as far as this request. */
@@ -296,7 +296,7 @@ static void freeing_the_producer_aborts_a_commit_that_waits(void **state)
 
     (void)state;
     MUST(pst_producer_flush(service.producer, STAGE_WAIT_MS, &error));
-    stop(&service);
+    stop_service(&service);
     unblock();
     expect_copies(0);
 }
@@ -371,7 +371,7 @@ static void a_newer_producer_fences_a_pending_commit(void **state)
         expect_copies(0);
         pst_producer_free(newer);
         pst_client_free(other);
-        stop(&service);
+        stop_service(&service);
     }
 }
 
@@ -383,7 +383,7 @@ static void a_commit_that_is_beyond_an_abort_outlasts_its_consumer(void **state)
     pst_consumer_free(service.consumer);
     service.consumer = NULL;
     unblock();
-    stop(&service); /* freeing the producer waits for the commit */
+    stop_service(&service); /* freeing the producer waits for the commit */
     expect_copies(2);
 }
 
@@ -404,7 +404,7 @@ static void the_descriptor_asks_for_a_repeat_while_marks_are_missing(void **stat
     MUST(pst_consumer_mark(service.consumer, &message, &error));
     COLLECT(0, &service, commit(&service));
     expect_copies(1);
-    stop(&service);
+    stop_service(&service);
 }
 
 static pst_err_t send_offset(struct service *service, const struct pst_membership *group, int64_t offset)
@@ -447,7 +447,7 @@ static void a_commit_waits_for_all_offsets_that_timed_out(void **state)
     COLLECT(KAFKA_UNKNOWN_MEMBER_ID, &service, pst_transaction_commit(service.producer, 0, &error));
     COLLECT(0, &service, pst_transaction_abort(service.producer, 0, &error));
     expect_copies(3);
-    stop(&service);
+    stop_service(&service);
 }
 
 /* ---- the automatic commit ---- */
@@ -487,8 +487,8 @@ static void revoked_partitions_move_when_their_commit_has_ended(void **state)
         unblock();
         WAIT_FOR(poll_for_partition_count(&first) * poll_for_partition_count(&second) == 1);
         assert_int_equal(committed_count(), 2 * RECORDS);
-        stop(&first);
-        stop(&second);
+        stop_service(&first);
+        stop_service(&second);
     }
 }
 
@@ -517,7 +517,7 @@ static void a_close_commits_before_it_leaves(void **state)
         MUST(code);
         assert_int_not_equal(requests[API_LEAVE_GROUP], 0);
         assert_int_equal(committed_count(), 1);
-        stop(&service);
+        stop_service(&service);
     }
 }
 

@@ -154,7 +154,7 @@ static int start_two_dirs(void **state)
     return 0;
 }
 
-static int stop(void **state)
+static int tear_down(void **state)
 {
     (void)state;
     assert_int_equal(log_manager_close(manager), PST_OK);
@@ -558,7 +558,7 @@ static void a_history_that_cannot_be_saved_stops_no_deletion(void **state)
     assert_int_equal(access(path, F_OK), 0);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, start, tear_down)
 
 int main(void)
 {
@@ -579,15 +579,16 @@ int main(void)
         TEST(a_deleted_topic_goes_at_once_but_counts_while_it_is_read),
         TEST(a_deleted_topic_counts_until_the_backup_has_it),
         cmocka_unit_test_setup_teardown(directories_share_a_disk_that_their_limits_would_fill, start_two_dirs,
-                                        stop),
+                                        tear_down),
         cmocka_unit_test_setup_teardown(directories_keep_limits_that_leave_room_on_their_disk, start_two_dirs,
-                                        stop),
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_directory_makes_room_for_what_another_must_keep, start_two_dirs,
-                                        stop),
-        cmocka_unit_test_setup_teardown(old_values_in_another_directory_go_first, start_two_dirs, stop),
-        cmocka_unit_test_setup_teardown(finished_jobs_in_another_directory_go_first, start_two_dirs, stop),
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(old_values_in_another_directory_go_first, start_two_dirs, tear_down),
+        cmocka_unit_test_setup_teardown(finished_jobs_in_another_directory_go_first, start_two_dirs,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_directory_does_not_pay_for_another_on_a_disk_with_room,
-                                        start_two_dirs, stop),
+                                        start_two_dirs, tear_down),
         TEST(freed_space_is_seen_before_the_next_second),
         TEST(the_obstacle_names_dead_letters_beside_a_larger_topic),
         TEST(the_history_survives_a_restart),
